@@ -4,6 +4,7 @@
  */
 import { Behaviours, type ScopeHost } from "./behaviours/behaviour.ts";
 import type { NodeInternals } from "./behaviours/node_internals.ts";
+import { internalsOf } from "./behaviours/scope_internals.ts";
 import type { Behaviour } from "./behaviours/scope.ts";
 import { Startup } from "./startup.ts";
 import {
@@ -589,6 +590,7 @@ function nodeInternals(
         ? services.interest.ownNames().includes(name)
         : !services.interest.knows(id) ||
           services.interest.table.mayHandle(id, name),
+    handlesOnlyBuiltIn: () => services.handlesOnlyBuiltIn(),
     releaseOf: (id) => services.interest.releaseOf(id),
     followHandlers: (follower, signal) =>
       services.interest.follow(follower, signal),
@@ -607,7 +609,11 @@ function nodeInternals(
         const name = own ?? `devts.storage${storages++ || ""}`;
         shared.set(
           key,
-          behaviours.use(name, behaviour as Behaviour<never>),
+          behaviours.use(name, (scope) => {
+            // This marks its events as those of devts.
+            internalsOf(scope);
+            return (behaviour as Behaviour<never>)(scope);
+          }),
         );
       }
       return shared.get(key) as T;

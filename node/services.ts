@@ -180,7 +180,7 @@ export class Services {
       dispatcher,
     });
     network.run({
-      handlesOnlyBuiltIn: () => this.#handlesOnlyBuiltIn(),
+      handlesOnlyBuiltIn: () => this.handlesOnlyBuiltIn(),
       dispatcher,
       streams,
       interest,
@@ -196,7 +196,7 @@ export class Services {
     });
   }
 
-  #handlesOnlyBuiltIn(): boolean {
+  handlesOnlyBuiltIn(): boolean {
     const names = this.interest.ownNames();
     return names.length > 0 &&
       names.every((name) => this.#behaviours.isBuiltIn(name));

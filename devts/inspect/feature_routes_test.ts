@@ -12,10 +12,11 @@ import { KeyedObject, LogObject, objects } from "@devts/node/objects";
 import { memoryStorage } from "@devts/node/storage";
 import { pass, passFor } from "../../node/tests/_support.ts";
 import { virtualWorld } from "../../node/tests/_world.ts";
-import { jobs, PermanentError } from "../jobs/mod.ts";
+import { jobs, PermanentError, RetryLater } from "../jobs/mod.ts";
 import { sessions } from "../sessions/mod.ts";
 import { topic } from "../topics/mod.ts";
 import { workflow } from "../workflows/mod.ts";
+import type { ClusterView } from "./cluster.ts";
 import type { Page } from "./data/source.ts";
 import type { Answers } from "./feature_routes.ts";
 import { servePage } from "./server.ts";
@@ -391,6 +392,68 @@ Deno.test("the routes of features", async (test) => {
       `name=films&id=cut&after=${next}`,
     );
     assertEquals(items.map(({ position }) => position), [25, 26]);
+  });
+
+  await test.step("a job keeps its last five errors, which a postponement is not among", async () => {
+    const flaky = server.use(
+      "flaky",
+      jobs<null>({ ...stored, attempts: 9, backoff: 1 }),
+    );
+    let calls = 0;
+    flaky.work((_, { attempt }) => {
+      if (++calls === 4) throw new RetryLater(1);
+      if (attempt < 7) throw new Error(String(attempt).repeat(300));
+    });
+    await wait(flaky.result(await wait(flaky.add(null, { id: "a" }))));
+    const { failures } = await read("ui.job", "name=flaky&id=a");
+    assertEquals(
+      failures.map(([attempt, , error]) => [attempt, error]),
+      [2, 3, 4, 5, 6].map((n) => [n, String(n).repeat(200)]),
+    );
+  });
+
+  await test.step("a new job does not shift the next page", async () => {
+    const idle = server.use("idle", jobs<number>(stored));
+    await wait(
+      idle.addMany(Array.from({ length: 27 }, (_, data) => ({ data }))),
+    );
+    const { next } = await read("ui.jobs", "name=idle&state=ready");
+    await wait(idle.add(27));
+    const { items } = await read(
+      "ui.jobs",
+      `name=idle&state=ready&after=${next}`,
+    );
+    assertEquals(items.map(({ data }) => data), ["1", "0"]);
+  });
+
+  await test.step("a node says if only devts uses its events", async () => {
+    const flags = async (): Promise<unknown[]> => {
+      await pass(world.clock, 2_000);
+      const { nodes }: ClusterView = JSON.parse((await request("cluster"))[1]);
+      return nodes.map(({ view }) => view?.hasOnlyBuiltIn);
+    };
+    assertEquals(await flags(), [true, true]);
+    server.on("greeting", () => {});
+    await wait(node.emit("greeting", "hello"));
+    assertEquals(await flags(), [undefined, undefined]);
+  });
+
+  await test.step("a page of another origin cannot send the header that the routes for retries need", async () => {
+    const headers = {
+      ...HEADERS,
+      "x-devts": "",
+      origin: "http://other.example",
+    };
+    for (const path of ["retry/mails/o1", "retry-run", "retry-messages"]) {
+      for (
+        const [method, status] of [["POST", 403], ["OPTIONS", 405]] as const
+      ) {
+        assertEquals(
+          (await request(path, { credential }, { method, headers }))[0],
+          status,
+        );
+      }
+    }
   });
 
   await test.step("malformed actions are refused", async () => {

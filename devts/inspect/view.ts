@@ -60,6 +60,8 @@ export interface NodeView {
   /** Number of handlers whose promises are pending. */
   readonly running: number;
   readonly counters: { readonly [name: string]: number };
+  /** Is set if only the features of devts send and handle events on it. Those repeat what they lose. */
+  readonly hasOnlyBuiltIn?: true;
   /** The links: node, state, queued bytes, and round trip in ms or -1. */
   readonly links: readonly (readonly [string, string, number, number])[];
   /** Nodes to which there should be a link or a route, but is none. */
@@ -145,6 +147,8 @@ export function viewOf<E extends object>(
     uptime: report.uptime,
     running: report.runningHandlers,
     counters: countersIn({ ...node.counters }),
+    ...scope && events.length === 0 &&
+      internalsOf(scope).node.handlesOnlyBuiltIn() && { hasOnlyBuiltIn: true },
     links: report.links.slice(0, MAX_LINKS).map((
       { to, state, queued, roundTrip },
     ) => [to, state, queued, Math.round((roundTrip ?? -1) * 10) / 10]),
@@ -214,6 +218,7 @@ export function readView(text: unknown): NodeView | null {
     uptime: numberIn(view["uptime"]),
     running: numberIn(view["running"]),
     counters: countersIn(propertiesOf(view["counters"])),
+    ...view["hasOnlyBuiltIn"] === true && { hasOnlyBuiltIn: true },
     links: listIn(view["links"], MAX_LINKS).map((link) => {
       const [to, state, queued, roundTrip] = Array.isArray(link) ? link : [];
       return [textIn(to), textIn(state), numberIn(queued), numberIn(roundTrip)];

@@ -62,6 +62,8 @@ export interface NodeInternals {
   isUnannounced(id: string): boolean;
   /** Returns false only if a node, also this one, is known to have no handler for exactly this full name. */
   mayHandle(id: string, name: string): boolean;
+  /** Returns true if the only handlers of this node are those of the features of devts. */
+  handlesOnlyBuiltIn(): boolean;
   /** Returns the release that a node has announced, or `null`. Only `releases.ts` compares it. */
   releaseOf(id: string): string | null;
   /** Reports each other node that announces which events it handles, until the signal aborts. */

@@ -79,6 +79,8 @@ th, td { padding: 5px 16px 5px 0; vertical-align: baseline; }
 td { border-top: 1px solid var(--line); }
 :is(th, td):last-child { padding-right: 0; }
 .items td:not(.number) { min-width: 11ch; }
+.items td:has(code, .bad) { min-width: 20ch; }
+.items time { white-space: normal; }
 .number + :not(.number) { padding-left: 12px; }
 .number, .buttons { text-align: right; font-variant-numeric: tabular-nums; overflow-wrap: normal; }
 .buttons .actions { flex-wrap: nowrap; }

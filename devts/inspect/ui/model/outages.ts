@@ -178,6 +178,7 @@ function failures(
     problems.some(({ symptom }) => symptom === wanted);
   // A failed node stays on the page for an hour, and must not take the blame for all that happens meanwhile.
   const isRecent = age < FAILOVER;
+  const isRepaired = !has("replicas") && missing.length === 0;
   const isBlocking = has("unavailable") &&
     (isRecent && missing.length > 0 || has("replicas"));
   const why = nodes.flatMap(({ view }) => view?.lost ?? [])
@@ -193,7 +194,7 @@ function failures(
   return {
     kind: "nodes",
     isSevere: isBlocking || !hasFailed,
-    isRepaired: !has("replicas") && missing.length === 0,
+    isRepaired,
     isOver: hasFailed && !isRecent && !has("replicas"),
     title: [...listed(named), verb],
     details: [
@@ -202,7 +203,7 @@ function failures(
     ],
     explains: ({ symptom, node = "" }) =>
       symptom === "link" ? gone.includes(node) : symptom === "replicas" ||
-        symptom === "loss" && isRecent ||
+        symptom === "loss" && isRecent && !isRepaired ||
         symptom !== undefined && isBlocking,
   };
 }

@@ -122,11 +122,14 @@ export class Troubles {
     );
     minute.push({ at, counters });
     while ((minute[0]?.at ?? at) < at - 60_000) minute.shift();
-    return new Map([...counters].flatMap(([id, current]) => {
+    return new Map(nodes.flatMap(({ id, view }) => {
+      if (!view) return [];
+      const current = view.counters;
       const old = minute.find((one) =>
         one.counters.has(id)
       )?.counters.get(id) ?? current;
       const rising = TROUBLES.flatMap(([name]) => {
+        if (view.hasOnlyBuiltIn && SYMPTOMS[name] === "loss") return [];
         const rise = (current[name] ?? 0) - (old[name] ?? 0);
         return rise > 0 ? [[name, rise] as const] : [];
       });

@@ -30,7 +30,7 @@ export function Overview(): VNode {
         </div>
       )}
       {others.length > 0 && (
-        <Card title="Problems">
+        <Card title="Problems" note={isChecking ? "checking for more…" : ""}>
           <Problems id="problems" problems={others} />
         </Card>
       )}

@@ -181,6 +181,28 @@ Deno.test("a server that has been replaced is no problem, and neither are the pa
   );
 });
 
+Deno.test("lost events show also after a replacement, unless only devts uses events", async () => {
+  for (
+    const [facts, text] of [[{}, "ada in the last minute: 3 events dropped"], [{
+      hasOnlyBuiltIn: true,
+    }, "No problems."]] as const
+  ) {
+    const page = new Page();
+    for (const dropped of [0, 3]) {
+      await page.show({
+        links: [],
+        nodes: [
+          node("ada", { ...facts, lost, counters: { dropped } }),
+          BOB,
+          node("cyd", { uptime: 3_000 }),
+        ],
+        known: [known("bob", { goneFor: 5_000 })],
+      });
+    }
+    assertEquals([page.list("outages"), page.list("problems")], [[], [text]]);
+  }
+});
+
 Deno.test("a handoff is no problem unless it lasts, and neither is a failure that a run may still handle", async () => {
   const page = new Page();
   const failed = [{ id: "7", error: "declined", isPending: true }] as const;
@@ -208,6 +230,15 @@ Deno.test("a handoff in the first view is no problem either", async () => {
     texts.push(page.text("problems"));
   }
   assertEquals(texts, ["Checking for problems…", "No problems."]);
+});
+
+Deno.test("the first list of problems says that it may be incomplete", async () => {
+  const page = new Page();
+  const view = { ...SILENT, nodes: [node("ada", {})], unused: ["old data"] };
+  await page.show(view);
+  assertEquals(page.texts("h2")[0], "Problems checking for more…");
+  await page.keep(view);
+  assertEquals(page.texts("h2")[0], "Problems");
 });
 
 Deno.test("the list of consequences is the same element in each view, so that it stays unfolded", async () => {
