@@ -105,7 +105,7 @@ async function count(
 async function keep(node: Node<Events>, servers: Servers): Promise<void> {
   console.log("\nThe killed server restarts, and the sale goes on.");
   await Promise.all(IDS.map((id) => servers.start(id)));
-  for (let n = 1; n <= SHIRTS; n++) await node.call("shirt", purchaseOf(n));
+  for (let n = 1; n <= SHIRTS; n++) await node.deliver("shirt", purchaseOf(n));
   const credential = crypto.randomUUID();
   const dashboard = inspect(node, {
     credential,
@@ -120,7 +120,7 @@ One T-shirt has not arrived: search for order-17, find out why, and retry it.`,
   );
   for (let n = 1;; n++) {
     await node.deliver("order", `customer-${CUSTOMERS + n}`);
-    await node.call("shirt", purchaseOf(SHIRTS + n));
+    await node.deliver("shirt", purchaseOf(SHIRTS + n));
     await sleep(200);
   }
 }

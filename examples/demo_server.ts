@@ -77,7 +77,9 @@ const prices = node.use("prices", map<number>());
 const app = mount(node, { concerts, sales, purchases, mails, report });
 if (Deno.args.includes("--keep")) {
   const { orders } = mount(node, shop);
-  node.on("shirt", (one) => orders.get(one.order).place(one));
+  node.on("shirt", (one) => orders.get(one.order).place(one), {
+    group: "counters",
+  });
 }
 inspect(node); // reports to the dashboard
 
