@@ -10,7 +10,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { Postgres, POSTGRES_BIN, sql } from "../../tests/harness/_postgres.ts";
 import { CommandProcess } from "../../tests/harness/command_process.ts";
-import { RUN } from "../../devts/workflows/rows.ts";
 import { ROOT } from "../../tools/members.ts";
 import { cpuOfTree } from "../processes.ts";
 import { addCopies, ORIGINALS } from "./copies.ts";
@@ -146,7 +145,7 @@ async function measureAll(objects: number): Promise<Times> {
     console.error(`copying to ${objects} objects and ${runs} runs`);
     await Promise.all([
       addCopies(source, "shop/accounts", "account-", objects),
-      addCopies(source, "shop/orders/workflow", `${RUN}order-`, runs),
+      addCopies(source, "shop/orders/workflow", "run/order-", runs),
     ]);
   });
   // Autovacuum would otherwise count towards whichever step it meets.
