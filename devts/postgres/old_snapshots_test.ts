@@ -1,4 +1,4 @@
-/** What an open snapshot of another client does to a server. */
+/** The effect of another client's open snapshot on a server. */
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import pg from "pg";
 import { createNode } from "@devts/devts";

@@ -1,4 +1,4 @@
-/** Which servers own the queues of an application. */
+/** The spread of queues over the servers. */
 import { assertEquals } from "@std/assert";
 import type { Behaviour } from "@devts/node";
 import { jobs, jobsWith } from "../jobs.ts";

@@ -252,7 +252,7 @@ export function mergeRows(
   return { rows, isMerged: rules !== undefined };
 }
 
-/** Returns the data to store for a key of a file; `null` if only its object can tell, as it has rules or results. */
+/** Returns the data to store for a key of a file; `null` if the key must be loaded, as it has results or rules for restores. */
 export function wholeKeyOf(
   { codec, traits: { cold, restore, restoreRow } }: TaskContext,
   { key, alarm, rows }: KeyEntry,

@@ -45,7 +45,7 @@ export class Scan {
     this.#kind = reader.partitions > 0 ? kindOf(name) : "state";
   }
 
-  /** Returns the size. After about `limit` keys it extrapolates, and after as many jobs it stops counting. */
+  /** Returns the size. After about `limit` keys it extrapolates, and after `limit` jobs it stops counting. */
   async measure(limit: number): Promise<FeatureSize> {
     const kind = this.#kind;
     let sum = { keys: 0, bytes: 0, waiting: 0 };

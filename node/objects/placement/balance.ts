@@ -13,7 +13,7 @@ const MAX_MOVES = 32;
 /** A feature of the same family counts as this many others. */
 const FAMILY_WEIGHT = 1e6;
 
-/** What a node knows of a feature with a single partition. All strings are ids of nodes. */
+/** The placement of a feature with a single partition. All strings are ids of nodes. */
 export interface Placed {
   /** Empty if it has none. */
   readonly owner: string;

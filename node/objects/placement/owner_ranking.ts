@@ -41,7 +41,7 @@ export class OwnerRanking {
     return this.#version !== before;
   }
 
-  /** Tells the balance who owns this feature, and who could. */
+  /** Reports the owner of this feature and its candidates to the balance. */
   report(): void {
     const { scope, hosts, table: { current } } = this.#context;
     const entry = current?.partitions[0];
