@@ -6,8 +6,7 @@ import { PAGE, type Page, type Query, type Source, TIMEOUT } from "./source.ts";
 import type { ShownLabels } from "./values.ts";
 
 /** The note on a page that may lack items. */
-export const PARTIAL =
-  "Items may be missing, as the labels are being updated or have failed.";
+export const PARTIAL = "Items may be missing, as not all have current labels.";
 
 export interface MatchLine extends Omit<Match, "labels"> {
   readonly labels: ShownLabels;
