@@ -425,11 +425,13 @@ Deno.test("jobs() needs a single partition for each queue, and all servers own s
   const first = queues[0] ?? [];
   const ids = await Promise.all(first.map((queue) => queue.add(1)));
   assertEquals(ids.length, 30);
-  const owned = queues.map((own) =>
-    own.reduce((sum, { counters }) => sum + counters.ownedPartitions, 0)
-  );
-  assertEquals(owned.reduce((sum, count) => sum + count), 30);
-  assert(Math.max(...owned) < 30, `${owned}`);
+  const owned = (): number[] =>
+    queues.map((own) =>
+      own.reduce((sum, { counters }) => sum + counters.ownedPartitions, 0)
+    );
+  // A queue has no owner during a handoff.
+  await eventually(() => owned().reduce((sum, count) => sum + count) === 30);
+  assert(Math.max(...owned()) < 30, `${owned()}`);
 });
 
 Deno.test("jobs() adds a job at each time of a schedule", () =>
