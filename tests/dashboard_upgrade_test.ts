@@ -2,7 +2,7 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { createNode } from "@devts/devts";
 import { inspect } from "@devts/devts/inspect";
-import type { Answers } from "../devts/inspect/feature_routes.ts";
+import type { Answers } from "../devts/inspect/_answers.ts";
 import { eventually } from "../node/tests/_support.ts";
 import { CommandProcess } from "./harness/command_process.ts";
 import { sharedCheckoutOf } from "./harness/released.ts";
