@@ -16,7 +16,7 @@ const known = new WeakMap<object, Journals>();
 
 /** Returns the journals of some objects, which keep as much as the limits of a gateway ask for, or more. */
 export function journalsOf(
-  objects: ListedObjects["objects"],
+  objects: Omit<ListedObjects["objects"], "find" | "count">,
   limits: Pick<Definition["limits"], "buffer" | "watchesPerUser">,
 ): Journals {
   const journals = known.get(objects) ?? new Journals(objects);

@@ -40,7 +40,7 @@ export class Journals implements JournalHost {
   #length = 0;
   #cancelSweep: (() => void) | null = null;
 
-  constructor(objects: ListedObjects["objects"]) {
+  constructor(objects: Omit<ListedObjects["objects"], "find" | "count">) {
     const source = watchSourceOf(objects);
     this.hasPositions = source !== null;
     this.source = source ?? numbered(objects);
@@ -150,7 +150,9 @@ export class Journals implements JournalHost {
 }
 
 /** Returns a source that counts the events of each watch by itself. */
-function numbered(objects: ListedObjects["objects"]): WatchSource {
+function numbered(
+  objects: Omit<ListedObjects["objects"], "find" | "count">,
+): WatchSource {
   return {
     id: "",
     clock: {
