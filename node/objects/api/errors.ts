@@ -104,7 +104,7 @@ export class SearchError extends Error {
 
   /**
    * `incomplete`: the servers have not finished relabelling, so retry later or pass `partial: true`. `index`: the search
-   * needs the combined index that the message names. `labels`: the function `labels` has failed for a key that could match.
+   * needs the index that the message names. `labels`: the function `labels` has failed for a key that could match.
    */
   readonly reason: "incomplete" | "index" | "labels";
 
