@@ -32,7 +32,7 @@ export const EXCEPTIONS: readonly Exception[] = [
     file: "devts/postgres/roles_test.ts",
     test:
       "the rights of roles > an adding role of version 4 replaces jobs until it is named again",
-    error: "lacks the tables runs",
+    error: 'could not find a function named "find_results"',
     internal:
       "It creates version 4 by cutting migration 5 out of the SQL, so migration 6 runs without it. Our version of the test cuts out both.",
   },
