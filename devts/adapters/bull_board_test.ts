@@ -13,6 +13,7 @@ import {
   findChromium,
   openPage,
 } from "../../examples/tests/_chromium.ts";
+import { eventually } from "../../node/tests/_support.ts";
 import { jobsWith } from "../jobs/jobs.ts";
 import { SIZES } from "../jobs/owner/sizes.ts";
 
@@ -76,13 +77,6 @@ async function serve(
   return { mails, url, attempts };
 }
 
-async function until(condition: () => Promise<boolean>): Promise<void> {
-  for (const end = performance.now() + 120_000; !await condition();) {
-    assert(performance.now() < end, `It never holds: ${condition}`);
-    await new Promise((resolve) => setTimeout(resolve, 20));
-  }
-}
-
 /** Adds jobs that fail, and waits until they have. */
 async function addFailed(
   mails: Jobs<Mail, string>,
@@ -92,7 +86,7 @@ async function addFailed(
   await Promise.allSettled(ids.map((id) => mails.result(id)));
 }
 
-/** What a person does on the board. */
+/** Operates the board in a browser. */
 class Person {
   readonly #browser: Browser;
 
@@ -207,7 +201,7 @@ Deno.test({
     const has = (
       status: "ready" | "delayed" | "running" | "done" | "failed",
       count: number,
-    ) => until(async () => (await mails.stats())[status] === count);
+    ) => eventually(async () => (await mails.stats())[status] === count);
     await addFailed(mails, "<b>ada</b>", "bob", "eve");
     await mails.add({ to: "slow@", size: 1n }, { key: "newsletter" });
     await mails.addMany(
@@ -239,7 +233,7 @@ Deno.test({
     await person.clicksOnJob(2, 4);
     await person.types({ to: "eve@" });
     await person.submits("Update");
-    await until(async () => (await mails.get("eve"))?.data?.to === "eve@");
+    await eventually(async () => (await mails.get("eve"))?.data?.to === "eve@");
     await person.clicksOnJob(0, 4);
     await person.submits();
     await has("done", 1);
@@ -256,7 +250,7 @@ Deno.test({
     await person.opens("/queue/mails?status=failed", "Retry all");
     await person.clicks("Retry all");
     await person.submits();
-    await until(() =>
+    await eventually(() =>
       mails.get("<b>ada</b>").then((job) => Number(job?.due) > 0)
     );
     await has("failed", 2);
@@ -268,7 +262,7 @@ Deno.test({
     const { due } = await mails.get("later-3") ?? {};
     await person.clicksOnJob(1, 5);
     await person.submits("Save");
-    await until(async () => (await mails.get("later-3"))?.due !== due);
+    await eventually(async () => (await mails.get("later-3"))?.due !== due);
     await person.clicksOnJob(0, 5);
     await person.submits();
     assertEquals(await mails.result("later-3"), "sent to @");
@@ -282,7 +276,7 @@ Deno.test({
 
     // "Clean all" spares the jobs of the last 5 s.
     await person.opens("/queue/mails?status=failed", "Retry all");
-    await until(() => Promise.resolve(Date.now() > failedAt + 5_000));
+    await eventually(() => Promise.resolve(Date.now() > failedAt + 5_000));
     await person.clicks("Clean all");
     await person.submits();
     await has("failed", 0);
@@ -293,7 +287,7 @@ Deno.test({
     await person.looks("schedules");
     await person.clicksIcon("tbody button", -1);
     await person.submits();
-    await until(async () => (await mails.schedules()).length === 0);
+    await eventually(async () => (await mails.schedules()).length === 0);
 
     // The queue: pause, add, empty, resume, obliterate.
     await person.opens("/queue/mails?status=active", "newsletter");
@@ -306,13 +300,13 @@ Deno.test({
     ) {
       await person.choosesFromMenu(action);
       await person.submits();
-      await until(async () => (await mails.stats()).paused === paused);
+      await eventually(async () => (await mails.stats()).paused === paused);
     }
     await person.choosesFromMenu("Add job");
     await person.types({ to: "new@" });
     await person.types({ jobId: "new", attempts: 5 }, 1);
     await person.submits("Add");
-    await until(async () => (await mails.get("new"))?.data?.to === "new@");
+    await eventually(async () => (await mails.get("new"))?.data?.to === "new@");
     await person.choosesFromMenu("Empty");
     await person.submits();
     await has("ready", 0);
@@ -321,7 +315,7 @@ Deno.test({
       "[role$=dialog] :is([role=checkbox], [role=switch], [type=checkbox])",
     );
     await person.submits();
-    await until(async () =>
+    await eventually(async () =>
       Object.values(await mails.stats()).every((value) => !value)
     );
   },
@@ -363,7 +357,7 @@ Deno.test("Bull Board pages through jobs, retries hundreds, and shows why a chan
   assertEquals((await mails.counts()).waiting, 250);
   await api("PUT", "/resume");
   await mails.add({ to: "slow@" }, { id: "slow" });
-  await until(async () => (await mails.get("slow"))?.state === "running");
+  await eventually(async () => (await mails.get("slow"))?.state === "running");
   assertStringIncludes(
     (await api("PATCH", "/mails/slow/update-data", { jobData: {} })).text,
     "it is running",
@@ -391,7 +385,7 @@ Deno.test('"Retry all" retries each job once, also if it fails again at once', a
     method: "PUT",
   });
   assertEquals(await response.json(), { retried: 1_250, skipped: 0 });
-  await until(async () => (await mails.counts()).failed === 1_250);
+  await eventually(async () => (await mails.counts()).failed === 1_250);
   assertEquals(attempts.length, 2_500);
 });
 
