@@ -3,12 +3,12 @@
  * state. From then on it passes on each event of the journal once, in order.
  */
 import { type Cursor, cursorOf } from "./cursors.ts";
-import type { Definition, ListedObjects } from "../definition.ts";
+import type { Definition } from "../definition.ts";
 import { Refusal } from "../errors.ts";
 import { answerGap, askGap, journalAt } from "./gaps.ts";
 import type { Handover } from "./handovers.ts";
 import type { Journal, Reader, Run } from "./journal.ts";
-import { Journals } from "./journals.ts";
+import { Journals, type WatchedObjects } from "./journals.ts";
 import { type Texts, textsOf } from "./texts.ts";
 
 /** All gateways of a process share the journals of their objects, as a node has one handler for its peers. */
@@ -16,7 +16,7 @@ const known = new WeakMap<object, Journals>();
 
 /** Returns the journals of some objects, which keep as much as the limits of a gateway ask for, or more. */
 export function journalsOf(
-  objects: Omit<ListedObjects["objects"], "find" | "count">,
+  objects: WatchedObjects,
   limits: Pick<Definition["limits"], "buffer" | "watchesPerUser">,
 ): Journals {
   const journals = known.get(objects) ?? new Journals(objects);

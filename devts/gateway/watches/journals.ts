@@ -7,6 +7,9 @@ import type { ListedObjects } from "../definition.ts";
 import { shuttingDown } from "../http.ts";
 import { Journal, type JournalHost, type Reader } from "./journal.ts";
 
+/** The objects of a route, without the searches, which watches do not use. */
+export type WatchedObjects = Omit<ListedObjects["objects"], "find" | "count">;
+
 /** Time for which events are kept, and a journal without readers, in ms. */
 export const RETENTION = 30_000;
 /** Interval at which both expire, in ms. */
@@ -40,7 +43,7 @@ export class Journals implements JournalHost {
   #length = 0;
   #cancelSweep: (() => void) | null = null;
 
-  constructor(objects: Omit<ListedObjects["objects"], "find" | "count">) {
+  constructor(objects: WatchedObjects) {
     const source = watchSourceOf(objects);
     this.hasPositions = source !== null;
     this.source = source ?? numbered(objects);
@@ -150,9 +153,7 @@ export class Journals implements JournalHost {
 }
 
 /** Returns a source that counts the events of each watch by itself. */
-function numbered(
-  objects: Omit<ListedObjects["objects"], "find" | "count">,
-): WatchSource {
+function numbered(objects: WatchedObjects): WatchSource {
   return {
     id: "",
     clock: {
