@@ -59,9 +59,9 @@ interface Contents extends Header, Trailer {
  *
  * @param node Any node of the cluster that is no guest. It needs no features of its own.
  * @param path A file or a pipe; `-` is the standard input.
- * @returns Rejects, before anything changes, if the file is truncated or damaged, or if the cluster has data,
- * lacks a feature of the file, or cannot hold one of its queues, or if the tables that handlers write with `once` do not
- * fit the file.
+ * @returns Rejects if the file is truncated or damaged, or does not fit the tables that handlers write with `once`. Also
+ * rejects if the cluster has data, lacks a feature of the file, or cannot hold one of its queues. In these cases,
+ * nothing has changed.
  */
 export function restore<E extends object>(
   node: Node<E>,
@@ -249,7 +249,7 @@ async function freezeEmpty<E extends object>(
     all: readonly Feature[],
   ): Promise<readonly Feature[]> => {
     if (!ignoreTables) await checkTables(client, all, tallies);
-    // What an interrupted restore has left was never in use.
+    // The data of an interrupted restore was never in use.
     const checked = overwrite
       ? []
       : all.filter(({ freeze }) => !isRestoring(freeze));
@@ -386,7 +386,7 @@ async function load(
     }
   });
   if (large.some(({ pending }) => pending > 0)) {
-    // Only a complete key can tell which items it still needs.
+    // Only a complete key can determine which items it still needs.
     const again = new BackupParser(source);
     await again.header();
     for await (const block of again.blocks()) {

@@ -60,7 +60,7 @@ export interface NodeView {
   /** Number of handlers whose promises are pending. */
   readonly running: number;
   readonly counters: { readonly [name: string]: number };
-  /** Is set if only the features of devts send and handle events on it. Those repeat what they lose. */
+  /** Set if only built-in features send and handle events on the node. They resend their lost events. */
   readonly hasOnlyBuiltIn?: true;
   /** The links: node, state, queued bytes, and round trip in ms or -1. */
   readonly links: readonly (readonly [string, string, number, number])[];
