@@ -1,11 +1,14 @@
 /** The calls of the functions in the schema. */
 import type { Shape } from "./results.ts";
+import type { Shortcut } from "./shortcuts.ts";
 
 /** A call of one function of the schema. */
 export interface Call<T> {
   readonly op: string;
   /** Returns the arguments of an attempt, from 0. */
   args(attempt: number): object;
+  /** Returns a cheaper form of the first attempt, if it has one. */
+  readonly shortcut?: (() => Shortcut | null) | undefined;
   /** Checks the result. */
   readonly shape: Shape<T>;
   /** Length of the data that it handles beside its arguments, in bytes. */

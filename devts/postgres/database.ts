@@ -11,6 +11,7 @@ import {
   propertiesOf,
   SharedLease,
   Sleep,
+  type Stamp,
   unlessAborted,
 } from "@devts/node/internal";
 import { StorageError } from "@devts/node/storage";
@@ -37,6 +38,7 @@ import {
   tuple,
 } from "./results.ts";
 import { SharedStatements } from "./shared_statements.ts";
+import { isUnavailable, type Shortcut, statementOf } from "./shortcuts.ts";
 
 /** Time after which a statement is abandoned, in ms. It may still take effect. */
 const TIMEOUT = 5_000;
@@ -110,6 +112,8 @@ export class Database {
   readonly #failing = new Map<object, Failure>();
   /** The calls that pause longer as many fail. They resume once any failing call succeeds. */
   readonly #spaced = new Set<Sleep>();
+  /** Number of the instance on which this server cannot use shortcuts. */
+  #withoutShortcuts: number | null = null;
   #since = 0;
   #isReported = false;
   #holds = 0;
@@ -302,13 +306,44 @@ export class Database {
   #callAlone<T>(call: Call<T>, attempt: number, patience: number): Promise<T> {
     if (call.isUnstamped) return this.#send(call, call.args(attempt), patience);
     const send = <U>(shape: Shape<U>, marked?: true): Promise<U> =>
-      this.instance.send(call.lane, (stamp) => {
+      this.instance.send(call.lane, async (stamp) => {
+        // Only `call` raises the turn of a retry, and adds the row of a receipt.
+        const shortcut = attempt === 0 && stamp.receipt?.last !== 0 &&
+          stamp.instance !== this.#withoutShortcuts && call.shortcut?.();
+        const answer = shortcut &&
+          await this.#sendShortcut(call.op, shortcut, stamp);
+        if (answer) return shape(answer);
         const args = { ...call.args(attempt), stamp, marked };
-        return this.#send({ ...call, shape }, args, patience);
+        return await this.#send({ ...call, shape }, args, patience);
       });
     return call.lane !== undefined && MARKED.includes(call.op)
       ? this.lease.renew(() => send(withMark(call.shape), true))
       : send(call.shape);
+  }
+
+  /** Resolves to the answer that `call` would give; `null` if the operation has to be sent there. */
+  async #sendShortcut(
+    op: string,
+    shortcut: Shortcut,
+    stamp: Stamp,
+  ): Promise<unknown> {
+    const [text, values] = statementOf(this.#schema, op, shortcut, stamp);
+    const size = values.reduce((sum, { length }) => sum + length, 0);
+    try {
+      const time = TIMEOUT + size / BYTES_PER_MS;
+      const answer = resultOf(await this.#query(text, values, time));
+      const { result } = shortcut;
+      return answer && result ? { mark: answer, result } : answer;
+    } catch (error) {
+      if (!isUnavailable(error)) throw error;
+      this.#withoutShortcuts = stamp.instance;
+      this.#context.logger.info(
+        `writes to ${this.title} take a slower path until this server restarts: ${
+          failureOf(error).reason
+        }`,
+      );
+      return null;
+    }
   }
 
   async #send<T>(

@@ -158,11 +158,20 @@ export class PostgresOutbox implements Outbox {
     );
   }
 
-  look(
+  async look(
     queue: string,
     transactions: readonly string[],
   ): ReturnType<Outbox["look"]> {
-    return this.#reader.look(queue, transactions);
+    const { cluster } = this.#context;
+    const [last, open] = await this.#database.once({
+      op: "look_outbox",
+      order: "",
+      args: () => ({ cluster, queue, transactions }),
+      shortcut: () =>
+        transactions.length > 0 ? null : { values: [cluster, queue] },
+      shape: LOOK,
+    });
+    return { last, open };
   }
 
   async take(
@@ -244,7 +253,6 @@ export class PostgresOutbox implements Outbox {
     const { cluster } = this.#context;
     return this.#database.once({
       op,
-      order: op === "look_outbox" ? "" : undefined,
       args() {
         check?.();
         return { cluster, ...args };

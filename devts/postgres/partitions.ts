@@ -2,6 +2,7 @@
 import type { Answer, Refusal, Term } from "@devts/node/objects/internal";
 import { call, type Database } from "./database.ts";
 import { array, boolean, integer, type Shape, tuple } from "./results.ts";
+import type { Holder, Shortcut } from "./shortcuts.ts";
 
 /** Maximum number of questions in a statement. */
 const MAX_ITEMS = 256;
@@ -31,6 +32,8 @@ export interface Statement<T> {
   readonly items: readonly Item[];
   /** Returns the further arguments of an attempt. */
   more?(attempt: number): object;
+  /** Returns a cheaper form of the first attempt, if it has one. */
+  shortcut?(holder: Holder): Shortcut | null;
   /** The shape of each result. */
   readonly shape: Shape<T>;
   readonly size?: number;
@@ -61,7 +64,7 @@ export class Partitions {
   /** Number of statements that have failed. */
   errors = 0;
   readonly #database: Database;
-  readonly #names: { readonly feature: string; readonly holder: string };
+  readonly #names: Holder;
   readonly #signal: AbortSignal;
   /** The last statement about all fences, and the next one unless it has left. */
   #lastHeld: Promise<unknown> = Promise.resolve();
@@ -80,13 +83,14 @@ export class Partitions {
 
   /** Repeats a statement until it is answered. */
   async send<T>(
-    { op, items, more, shape, size = 0, isLarge }: Statement<T>,
+    { op, items, more, shortcut, shape, size = 0, isLarge }: Statement<T>,
   ): Promise<Outcome<T>> {
     const { feature } = this.#names;
     const answer = await this.#database.retry(
       {
         op,
         args: (attempt) => ({ ...this.#names, items, ...more?.(attempt) }),
+        shortcut: shortcut && (() => shortcut(this.#names)),
         shape: tuple(FENCES, array(shape)),
         size,
         lane: this.#laneOf(op),

@@ -3,6 +3,31 @@
 
 CREATE SCHEMA devts;
 
+CREATE TYPE devts.key_change AS (
+	feature text,
+	holder text,
+	turn integer,
+	part integer,
+	key text,
+	epoch bigint,
+	n bigint,
+	from_epoch bigint,
+	from_n bigint,
+	size bigint,
+	due double precision,
+	slots text,
+	bytes text,
+	deleted text
+);
+
+CREATE TYPE devts.statement_stamp AS (
+	instance bigint,
+	run text,
+	lane text,
+	n bigint,
+	last bigint
+);
+
 CREATE TABLE devts.keys (
     id uuid NOT NULL,
     feature text NOT NULL,
@@ -1918,6 +1943,58 @@ begin
     case when _limit is null then _count = jsonb_array_length(a->'names') else _count < _limit and coalesce(_size, 0) < _max end)));
 end $$;
 
+CREATE FUNCTION devts.shortcut(op text, stamp text, VARIADIC args text[]) RETURNS text
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'devts', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET enable_sort TO 'off'
+    SET jit TO 'off'
+    SET plan_cache_mode TO 'force_generic_plan'
+    SET lock_timeout TO '4000'
+    AS $$
+declare _stamp statement_stamp = stamp::statement_stamp; _change key_change; _text text; _id uuid; _mark uuid; _last bigint;
+begin
+  -- The checks of "call" and "check_stamp". The name is only qualified if the schema was renamed.
+  get diagnostics _text = pg_context;
+  if _text like '%.shortcut(%' or pg_is_in_recovery() then return 'null'; end if;
+  perform from instance where number = _stamp.instance and started = pg_postmaster_start_time() and xid = xmin::text
+    and database = (select oid from pg_database where datname = current_database())
+    and number <= pg_sequence_last_value('versions');
+  if not found then return 'null'; end if;
+
+  if op = 'look_outbox' then
+    select n into _last from outbox where cluster = args[1] and queue = args[2] and error is null order by n desc limit 1;
+    if not found then return '[null,[]]'; end if;
+    return concat('[', _last, ',[]]');
+  end if;
+
+  -- Each argument is a change. Those before one that is declined are committed, and "write" then skips them.
+  if current_setting('synchronous_commit') = 'off' then set local synchronous_commit = on; end if;
+  select mark into _mark from mark;
+  if not found then return 'null'; end if;
+  update receipts set n = _stamp.n, at = now() where run = _stamp.run and lane = _stamp.lane and n = _stamp.last;
+  if not found then return 'null'; end if;
+  foreach _text in array args loop
+    _change = _text::key_change;
+    perform from fences where feature = _change.feature and part = _change.part
+      and epoch = _change.epoch and holder = _change.holder and turn = _change.turn for no key update;
+    if not found then return 'null'; end if;
+    _id = key_id(_change.feature, _change.key);
+    update keys set epoch = _change.epoch, n = _change.n, size = _change.size, due = _change.due
+      where id = _id and epoch = _change.from_epoch and n = _change.from_n;
+    if not found then return 'null'; end if;
+    insert into rows select _id, unnest(string_to_array(_change.slots, E'\x01,')), null,
+        decode(unnest(string_to_array(_change.bytes, ',')), 'base64')
+      on conflict (id, slot) do update set value = excluded.value;
+    if _change.deleted <> '' then
+      -- With "slot = any", a plan could read all rows of the key.
+      delete from rows where ctid = any (array(select (select ctid from rows where id = _id and slot = name)
+        from unnest(string_to_array(_change.deleted, E'\x01,')) name));
+    end if;
+  end loop;
+  return concat('"', _mark, '"');
+end $$;
+
 CREATE FUNCTION devts.slot_of(name text) RETURNS text
     LANGUAGE sql STABLE
     AS $$
@@ -2323,6 +2400,7 @@ REVOKE ALL ON FUNCTION devts.schema_versions() FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.seal(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.seal_keeping_results(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.select_rows(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.shortcut(op text, stamp text, VARIADIC args text[]) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.slot_of(name text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.snapshot_keys(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.snapshot_registers(a jsonb) FROM PUBLIC;

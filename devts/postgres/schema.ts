@@ -35,6 +35,7 @@ import { LABELS } from "./migrations/006_labels.ts";
 import { FEATURES } from "./migrations/006_features.ts";
 import { INSERTS } from "./migrations/006_inserts.ts";
 import { KEY_PAGES } from "./migrations/006_pages.ts";
+import { SHORTCUT_FUNCTION, SHORTCUTS } from "./migrations/006_shortcuts.ts";
 import { migrationOf, type Part } from "./migrations/part.ts";
 
 interface Migration {
@@ -65,6 +66,7 @@ const FIFTH: readonly Part[] = [
 const SIXTH: readonly Part[] = [
   LABELS,
   OLD_SNAPSHOTS,
+  SHORTCUTS,
   ALARMS,
   FEATURES,
   GROUPS,
@@ -84,6 +86,7 @@ const SERVER_FUNCTIONS = [
   "call(text, text)",
   RETRYING_FUNCTION,
   EFFECT_FUNCTION,
+  SHORTCUT_FUNCTION,
 ];
 
 /** The functions that let a role do more than add. All others need rights to tables, or only convert a value. */
@@ -93,6 +96,7 @@ const PRIVILEGED_FUNCTIONS = [
   REPLACING_FUNCTION,
   RETRYING_FUNCTION,
   EFFECT_FUNCTION,
+  SHORTCUT_FUNCTION,
 ];
 
 /** Migration N is at index N - 1. A released one never changes. */

@@ -7,6 +7,7 @@ import type { Clock } from "@devts/routing";
 import type { Call } from "./call.ts";
 import { codeOf, failureOf, UNKNOWN_OPERATION } from "./failures.ts";
 import { anything, array } from "./results.ts";
+import { sharedShortcut } from "./shortcuts.ts";
 
 /** Maximum number of statements under way. The other connections are left to heartbeats, locks and large calls. */
 const MAX_RUNNING = 2;
@@ -122,6 +123,10 @@ export class SharedStatements {
         args: () => ({
           calls: some.map(({ call }) => [call.op, call.args(0)]),
         }),
+        shortcut: () =>
+          some.every(({ call }) => call.op === "write")
+            ? sharedShortcut(some.map(({ call }) => call.shortcut?.()))
+            : null,
         shape: array(anything),
         lane: some.some(({ call }) => call.lane) ? lane : undefined,
       });

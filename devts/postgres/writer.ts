@@ -14,6 +14,7 @@ import {
 } from "@devts/node/objects/internal";
 import { itemOf, type Partitions } from "./partitions.ts";
 import { anything, base64, boolean, escape, integer } from "./results.ts";
+import { commitShortcut, dueOf, type KeyChange } from "./shortcuts.ts";
 
 const OK = { ok: true } as const;
 /** Length of the changes from which on a statement takes no more, in bytes. */
@@ -24,7 +25,7 @@ const LARGE = 65_536;
 type Done = (answer: Answer<true>) => void;
 
 /** Consecutive changes of a key, as one. */
-interface Merged extends Pick<SentChange, "key" | "term" | "from" | "head"> {
+interface Merged extends KeyChange {
   readonly rows: Map<string, Uint8Array | null>;
   readonly waiting: Done[];
 }
@@ -182,28 +183,17 @@ export class Writer {
     const items = new Map(
       keys.map(({ term }) => [term.partition, itemOf(term)]),
     );
-    const changes = keys.map(({ key, term, from, head, rows }, i) => ({
-      i,
-      part: term.partition,
-      key: escape(key),
-      epoch: head.version[0],
-      n: head.version[1],
-      "from_epoch": from?.[0],
-      "from_n": from?.[1],
-      size: head.size,
-      due: head.alarm > 0 ? head.alarm : head.size === 0 ? -1 : undefined,
-      rows: Array.from(rows, encodeRow),
-      ...staged,
-    }));
     const { results: behind, refusalOf } = await this.#partitions.send({
       op: "write",
       items: [...items.values()],
       // A key only changes from the expected version, so a second commit does nothing.
       more: (attempt) => ({
-        changes,
+        changes: keys.map((one, i) => encodeChange(one, i, staged)),
         turn: this.#turnOf(attempt),
         ...staged,
       }),
+      shortcut: (holder) =>
+        staged ? null : commitShortcut(holder, this.#turn, keys),
       shape: integer,
       isLarge: length > LARGE,
       size: staged ? keys[0]?.head.size ?? 0 : 0,
@@ -263,6 +253,26 @@ function columnsOf(all: readonly Insert[]): object {
     starts: `{${starts}}`,
     lengths: `{${values.map(({ length }) => length)}}`,
     bytes: base64(Buffer.concat(values)),
+  };
+}
+
+function encodeChange(
+  { key, term, from, head, rows }: Merged,
+  i: number,
+  staged?: object,
+): object {
+  return {
+    i,
+    part: term.partition,
+    key: escape(key),
+    epoch: head.version[0],
+    n: head.version[1],
+    "from_epoch": from?.[0],
+    "from_n": from?.[1],
+    size: head.size,
+    due: dueOf(head),
+    rows: Array.from(rows, encodeRow),
+    ...staged,
   };
 }
 
