@@ -10,6 +10,12 @@ export function residentOf(pid: number): number {
   return parseResident(Deno.readTextFileSync(`/proc/${pid}/status`));
 }
 
+/** Returns how often the main thread of a process has slept, and so how often it has woken up. */
+export function wakeUpsOf(pid: number): number {
+  const status = Deno.readTextFileSync(`/proc/${pid}/status`);
+  return Number(/^voluntary_ctxt_switches:\s+(\d+)$/m.exec(status)?.[1]);
+}
+
 /**
  * Measures the CPU time of all other programs and of the host: everything except this
  * process and its children.

@@ -1,11 +1,14 @@
 /** The workloads of `bench:apps` for an application of 45 features. */
 import type { Child } from "../child.ts";
+import { median } from "../figures.ts";
 import { startPeer } from "../peers/program.ts";
+import { residentOf, wakeUpsOf } from "../processes.ts";
 import { pause } from "../serve.ts";
 import { countStatements, type Database, startDatabase } from "./database.ts";
 import { CONCURRENCY, singleJobs } from "./job_works.ts";
+import { cpuTimes } from "./measure.ts";
 import { askAll, timed } from "./servers.ts";
-import { argsOfStorage } from "./setups.ts";
+import { argsOfStorage, flagsOf, PREVIOUS } from "./setups.ts";
 import type { Work } from "./work.ts";
 
 /** The name under which the servers offer all their queues as one. */
@@ -34,7 +37,15 @@ function idle(name: string, title: string, hasWorked: boolean): Work {
         // These jobs do not count for the next workload.
         await askAll(servers, "processed");
       }
-      return (count) => pause(1_000 * count).then(() => ({}));
+      const total = (): number =>
+        servers.reduce((sum, { pid }) => sum + wakeUpsOf(pid), 0);
+      const rates: number[] = [];
+      return async (count) => {
+        const before = total();
+        await pause(1_000 * count);
+        rates.push((total() - before) / count);
+        return { note: `${median(rates).toFixed(0)} wake-ups a second` };
+      };
     },
   };
 }
@@ -43,6 +54,14 @@ function idle(name: string, title: string, hasWorked: boolean): Work {
 export const APPLICATION_WORKS: readonly Work[] = [
   idle("idle-early", "idle second, 30 s after work", true),
   idle("idle", "idle second, 80 s after work", false),
+  {
+    name: "app-jobs-early",
+    title: `${TITLE}, new servers`,
+    figure: "CPU",
+    groups: ["application"],
+    warmUp: 12_000,
+    prepare: ({ servers }, stack) => singleJobs(servers, stack, QUEUE),
+  },
   {
     name: "app-jobs",
     title: TITLE,
@@ -100,6 +119,29 @@ export const APPLICATION_WORKS: readonly Work[] = [
       }),
   },
   {
+    name: "app-start-cpu",
+    title: "first start",
+    figure: "CPU",
+    groups: ["application"],
+    warmUp: 0,
+    size: 1,
+    async prepare(_running, _stack, setup) {
+      const flags = await flagsOf(setup === "devts" ? undefined : PREVIOUS);
+      const sizes: number[] = [];
+      return async () => {
+        await using stack = new AsyncDisposableStack();
+        const database = await startDatabase(stack);
+        const servers = await startServers(stack, database, 3, flags);
+        await pause(SPREAD);
+        sizes.push(...servers.map(({ pid }) => residentOf(pid)));
+        return {
+          cpu: cpuTimes({ servers, databases: [database.pid] }),
+          note: `${median(sizes).toFixed(0)} MiB a server`,
+        };
+      };
+    },
+  },
+  {
     name: "app-deploy",
     title: "longest call in a rolling deploy",
     figure: "latency",
@@ -146,9 +188,10 @@ function startServers(
   stack: AsyncDisposableStack,
   { url }: Database,
   length: number,
+  flags: readonly string[] = [],
 ): Promise<Child[]> {
   return Promise.all(Array.from({ length }, async () => {
-    const server = stack.use(startPeer("apps_devts.ts"));
+    const server = stack.use(startPeer("apps_devts.ts", ...flags));
     await server.ask("open", { ...argsOfStorage(url), features: "many" });
     await server.ask("queue", { name: QUEUE });
     await server.ask("work", { concurrency: CONCURRENCY, duration: 0 });

@@ -60,14 +60,16 @@ export const COUNTER_WORKS: readonly Work[] = [
     title: "write, one caller",
     figure: "latency",
     groups: [...DURABLE, "distant"],
-    warmUp: 360,
-    pace: 300,
+    warmUp: 3_000,
+    pace: 600,
     async prepare({ servers }, stack) {
       await fill(servers, stack);
-      return async (count) => {
-        await oneByOne(servers, { feature: "counters", interval: 0 }, count);
-        return await latency(servers);
-      };
+      return async (count) => ({
+        ...await timed(() =>
+          oneByOne(servers, { feature: "counters", interval: 0 }, count)
+        ),
+        ...await latency(servers),
+      });
     },
   },
   slow("slow-read", "read, 20 a second", "reads"),

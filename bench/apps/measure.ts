@@ -31,6 +31,8 @@ export interface Result {
   readonly cpu: number;
   /** The share of the database in `cpu`, in µs. */
   readonly databaseCpu: number;
+  /** Duration of the warm-up, in s. */
+  readonly warmUp: number;
   /** Remark beside the figures, such as the added round-trip time. */
   readonly note: string;
 }
@@ -47,7 +49,7 @@ export async function measure(
     [...setups].map(async ([setup, running]) => {
       const run = await work.prepare(running, stack, setup);
       const done: Turn[] = [];
-      return { setup, running, run, done, count: 0 };
+      return { setup, running, run, done, count: 0, warmUp: 0 };
     }),
   );
   const each = async (
@@ -58,9 +60,11 @@ export async function measure(
     else for (const entrant of order) await step(entrant);
   };
   if (work.settles) await pause(SETTLE * Math.min(1, plan.seconds));
-  await each(async (entrant) =>
-    entrant.count = await warmUp(work, entrant.run, plan.seconds)
-  );
+  await each(async (entrant) => {
+    const begin = performance.now();
+    entrant.count = await warmUp(work, entrant.run, plan.seconds);
+    entrant.warmUp = (performance.now() - begin) / 1_000;
+  });
   // CPU time also counts between a setup's turns, so that work which it defers is included.
   const before = entrants.map(({ running }) => cpuTimes(running));
   for (let turn = 0; turn < turns; turn++) {
@@ -69,11 +73,13 @@ export async function measure(
       turn % 2 ? entrants.toReversed() : entrants,
     );
   }
-  return entrants.map(({ setup, running, done, count }, i) => {
+  return entrants.map(({ setup, running, done, count, warmUp }, i) => {
     const [servers = NaN, databases = NaN] = cpuTimes(running)
+      .map((time, at) => time - (before[i]?.[at] ?? NaN))
       .map((time, at) =>
-        1_000 * (time - (before[i]?.[at] ?? NaN)) / (count * turns)
-      );
+        done.reduce((sum, { cpu }) => sum + (cpu?.[at] ?? 0), time)
+      )
+      .map((time) => 1_000 * time / (count * turns));
     return {
       setup,
       rates: done.map(({ time = NaN }) => 1_000 * count / time),
@@ -81,6 +87,7 @@ export async function measure(
       latency: median(done.map(({ latency = NaN }) => latency)),
       cpu: servers + databases,
       databaseCpu: databases,
+      warmUp,
       note: done.at(-1)?.note ?? running.note ?? running.postgres?.note ?? "",
     };
   });
@@ -103,7 +110,7 @@ async function warmUp(work: Work, run: Run, seconds: number): Promise<number> {
 }
 
 /** Returns the CPU times of the servers and of the databases, in ms. */
-function cpuTimes({ servers, databases }: Running): number[] {
+export function cpuTimes({ servers, databases }: Running): number[] {
   return [servers.map(({ pid }) => pid), databases]
     .map((pids) => pids.reduce((sum, pid) => sum + cpuOfTree(pid), 0));
 }

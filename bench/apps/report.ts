@@ -51,9 +51,10 @@ function cell(value: number, format: (value: number) => string): string {
 /** Returns the rows of a table. */
 export function rows(table: Table): string[] {
   return table.results.map((result) => {
-    const { setup, rates, latency, cpu, databaseCpu, note } = result;
+    const { setup, rates, latency, cpu, databaseCpu, warmUp, note } = result;
+    // Between paced calls, most of the CPU time is that of idle servers.
     const micros = (time: number): string =>
-      table.figure === "CPU" || table.figure === "rate"
+      table.figure === "CPU" || rates.some(Number.isFinite)
         ? time.toFixed(time < 10 ? 1 : 0)
         : "";
     const cells = [
@@ -72,6 +73,7 @@ export function rows(table: Table): string[] {
       setup === "devts"
         ? ""
         : cell(ratioOf(table, result), (ratio) => ratio.toFixed(2)),
+      warmUp.toFixed(0),
       note,
     ];
     return `| ${cells.join(" | ")} |`;
@@ -86,14 +88,15 @@ export function page(tables: readonly Table[], conditions: string): string {
     [
       `## ${GROUPS[group]}\n`,
       ...REMARKS[group] ? [`${REMARKS[group]}\n`] : [],
-      "| workload | setup | per second (range) | latency, ms | CPU, µs | in the database | devts ÷ this | note |",
-      "| --- | --- | ---: | ---: | ---: | ---: | ---: | --- |",
+      "| workload | setup | per second (range) | latency, ms | CPU, µs | in the database | devts ÷ this | warm-up, s | note |",
+      "| --- | --- | ---: | ---: | ---: | ---: | ---: | ---: | --- |",
       ...tables.flatMap(rows),
     ].join("\n")
   );
   const introduction =
     `\`deno task bench:apps\` writes this page. "devts ÷ this" compares the figure that a row names:
-below 1, devts is ahead, except for a rate. [Setups and workloads](../README.md#applications) are described beside the code.`;
+below 1, devts is ahead, except for a rate. "warm-up" is the time for which a setup ran the workload before it was
+measured. Its processes may also have run earlier rows. [Setups and workloads](../README.md#applications) are described beside the code.`;
   return `${
     ["# Benchmark of applications", introduction, ...sections, conditions].join(
       "\n\n",

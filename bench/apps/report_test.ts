@@ -16,6 +16,7 @@ function tableOf(
     latency: NaN,
     cpu: NaN,
     databaseCpu: 0,
+    warmUp: 12,
   };
   return {
     group: "one",
@@ -30,13 +31,13 @@ Deno.test("a row compares the figure that it names", () => {
   const other = { setup: "Redis", cpu: 100, databaseCpu: 40 };
   assertEquals(
     rows(tableOf("CPU", own, other))[1],
-    "| write: CPU | Redis |  |  | 100 | 40 | 3.00 |  |",
+    "| write: CPU | Redis |  |  | 100 | 40 | 3.00 | 12 |  |",
   );
   assertEquals(
     rows(
       tableOf("latency", { ...own, latency: 1 }, { ...other, latency: 2 }),
     )[1],
-    "| write: latency | Redis |  | 2.00 |  |  | 0.50 |  |",
+    "| write: latency | Redis |  | 2.00 |  |  | 0.50 | 12 |  |",
   );
 });
 

@@ -97,9 +97,10 @@ export async function meanOfMedians(
   verb: string,
   args: Named,
 ): Promise<Turn> {
+  const begin = performance.now();
   let sum = 0;
   for (const server of servers) {
     sum += (await server.ask(verb, args)).number("median");
   }
-  return { latency: sum / servers.length };
+  return { latency: sum / servers.length, time: performance.now() - begin };
 }

@@ -54,6 +54,10 @@ export interface Setup {
   readonly only?: readonly string[];
 }
 
+/** The release beside which some workloads run. */
+export const PREVIOUS: Release = "0.6.0";
+
+const APPLICATION = ["idle-early", "idle", "app-jobs-early", "app-jobs"];
 const COUNTERS = [
   "quiet",
   "write",
@@ -86,7 +90,7 @@ export const SETUPS: readonly Setup[] = [
     group: "application",
     name: "devts",
     start: devtsOnPostgres({ args: { features: "many" } }),
-    only: ["idle-early", "idle", "app-jobs", "app-statements"],
+    only: [...APPLICATION, "app-statements"],
   },
   {
     group: "application",
@@ -98,13 +102,25 @@ export const SETUPS: readonly Setup[] = [
     group: "application",
     name: "graphile-worker",
     start: onPostgres("graphile-worker"),
-    only: ["idle-early", "idle", "app-jobs", "app-statements"],
+    only: [...APPLICATION, "app-statements"],
   },
   {
     group: "application",
     name: "devts",
     start: nothing,
-    only: ["app-start", "app-deploy"],
+    only: ["app-start", "app-start-cpu", "app-deploy"],
+  },
+  {
+    group: "application",
+    name: `devts ${PREVIOUS}`,
+    start: devtsOnPostgres({ args: { features: "many" }, release: PREVIOUS }),
+    only: APPLICATION,
+  },
+  {
+    group: "application",
+    name: `devts ${PREVIOUS}`,
+    start: nothing,
+    only: ["app-start-cpu"],
   },
   ...(["postgres", "distant"] as const).flatMap((group): Setup[] => {
     const isDistant = group === "distant";
@@ -126,9 +142,15 @@ export const SETUPS: readonly Setup[] = [
   }),
   {
     group: "postgres",
-    name: "devts 0.4.0",
-    start: devtsOnPostgres({ release: "0.4.0" }),
-    only: ["backlog"],
+    name: "SQL transaction",
+    start: onPostgres("transaction"),
+    only: ["write", "latency", "slow-write"],
+  },
+  {
+    group: "postgres",
+    name: `devts ${PREVIOUS}`,
+    start: devtsOnPostgres({ release: PREVIOUS }),
+    only: ["quiet", "write", "latency", ...QUEUES, ...BUSY_QUEUES],
   },
   {
     group: "postgres",
@@ -154,6 +176,19 @@ export const SETUPS: readonly Setup[] = [
     start: topics("topics_others.ts"),
     only: TOPICS,
   },
+  {
+    group: "postgres",
+    name: `devts ${PREVIOUS}`,
+    start: topics("topics_devts.ts", PREVIOUS),
+    only: TOPICS,
+  },
+  {
+    group: "postgres",
+    name: "devts",
+    start: devtsOnPostgres({}),
+    only: ["find"],
+  },
+  { group: "postgres", name: "SQL", start: onPostgres(""), only: ["find"] },
   {
     group: "postgres",
     name: "devts",
@@ -217,7 +252,10 @@ export const SETUPS: readonly Setup[] = [
 const IDS = ["a", "b", "c"];
 const TABLES = `create table counters (key text primary key, count bigint);
   create table session (sid varchar primary key, sess json not null, expire timestamp(6) not null);
-  create index on session (expire)`;
+  create index on session (expire);
+  create table orders (key text primary key, seller text, state text, created timestamptz default now());
+  create index on orders (seller, created);
+  create index on orders (state, created)`;
 
 /** For workloads that start and kill their own processes. */
 function nothing(): Promise<Running> {
@@ -245,6 +283,13 @@ export function argsOfStorage(storage: string): Named {
   return { storage, voters: "", listen: "tcp://127.0.0.1:0", join: "" };
 }
 
+/** Builds a release, and resolves to the flags with which a server uses it. */
+export async function flagsOf(release: Release | undefined): Promise<string[]> {
+  if (!release) return [];
+  await installRelease(release);
+  return [`--release=${release}`];
+}
+
 function devtsOnPostgres(
   { isDistant, args, release }: {
     isDistant?: boolean;
@@ -253,14 +298,13 @@ function devtsOnPostgres(
   },
 ): Start {
   return async (stack) => {
-    if (release) await installRelease(release);
     const postgres = await startDatabase(stack, isDistant);
     const servers = await open(
       stack,
       "apps_devts.ts",
       3,
       () => ({ ...argsOfStorage(postgres.url), ...args }),
-      ...release ? [`--release=${release}`] : [],
+      ...await flagsOf(release),
     );
     return { servers, databases: [postgres.pid], postgres };
   };
@@ -291,7 +335,8 @@ function redis(
   };
 }
 
-function onPostgres(queue: string, isDistant = false): Start {
+/** `variant` names the package for jobs, or is "transaction" for counters that are read and then written. */
+function onPostgres(variant: string, isDistant = false): Start {
   return async (stack) => {
     const postgres = await startDatabase(stack, isDistant);
     const { url, pid } = postgres;
@@ -300,16 +345,17 @@ function onPostgres(queue: string, isDistant = false): Start {
       stack,
       "apps_postgres.ts",
       3,
-      () => ({ url, queue }),
+      () => ({ url, variant }),
     );
     return { servers, databases: [pid], postgres };
   };
 }
 
-function topics(program: string): Start {
+function topics(program: string, release?: Release): Start {
   return async (stack) => {
     const { url, pid } = await startDatabase(stack);
-    const servers = IDS.map(() => stack.use(startPeer(program)));
+    const flags = await flagsOf(release);
+    const servers = IDS.map(() => stack.use(startPeer(program, ...flags)));
     // One at a time, as the first creates the schema.
     for (const server of servers) {
       await server.ask("open", { ...argsOfStorage(url), id: "" });

@@ -59,8 +59,8 @@ function lone(name: string, kind: string, keys: 0 | 1): Work {
     title: `message ${kind}, one publisher`,
     figure: "latency",
     groups: ["postgres"],
-    warmUp: 360,
-    pace: 300,
+    warmUp: 3_000,
+    pace: 600,
     prepare({ servers }, stack) {
       stack.defer(() => checkWrites(servers));
       return Promise.resolve((count) =>

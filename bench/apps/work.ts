@@ -12,6 +12,8 @@ export interface Turn {
   readonly latency?: number;
   /** Statements that the database gets for one operation. */
   readonly statements?: number;
+  /** CPU time of the servers and of the database, in ms, if the turn has started them itself. */
+  readonly cpu?: readonly number[];
   readonly note?: string;
 }
 

@@ -3,6 +3,7 @@ import { APPLICATION_WORKS } from "./application_works.ts";
 import { CEILING_WORKS } from "./ceiling_works.ts";
 import { COUNTER_WORKS, QUIET } from "./counter_works.ts";
 import { FAULT_WORKS } from "./fault_works.ts";
+import { FIND_WORKS } from "./find_works.ts";
 import { JOB_WORKS } from "./job_works.ts";
 import { ONCE_WORKS } from "./once_works.ts";
 import { TOPIC_WORKS } from "./topic_works.ts";
@@ -20,6 +21,7 @@ export const WORKS: readonly Work[] = [
   ...TOPIC_WORKS,
   ...WORKFLOW_WORKS,
   ...ONCE_WORKS,
+  ...FIND_WORKS,
   ...CEILING_WORKS,
   ...FAULT_WORKS,
 ];

@@ -12,6 +12,7 @@ import type { Jobs } from "@devts/devts/jobs";
 import { quiet } from "../../serve.ts";
 import { Application } from "./apps_features.ts";
 import { HISTORY } from "./apps_chat.ts";
+import type { Order } from "./apps_orders.ts";
 import { type Backend, portOf, serveApps } from "./apps_server.ts";
 import { load } from "./built.ts";
 import { fail } from "./role.ts";
@@ -79,6 +80,23 @@ const backend: Backend = {
     return {
       increment: (key) => counters.get(key).increment(),
       read: (key) => counters.get(key).read(),
+    };
+  },
+  async orders() {
+    class StoredOrder extends KeyedObject {
+      save(order: Order): void {
+        this.store.set("order", order);
+      }
+    }
+    const orders = await ready(
+      node.use(
+        "orders",
+        objects(StoredOrder, { labels: (store) => store.get<Order>("order") }),
+      ),
+    );
+    return {
+      save: (key, order) => orders.get(key).save(order),
+      find: async (order) => (await orders.find(order)).items,
     };
   },
   async rooms() {

@@ -16,10 +16,12 @@ import { type Queue, QUEUES, serveApps } from "./apps_server.ts";
 import { fail } from "./role.ts";
 
 const BATCH = 500;
+const UPSERT = `insert into counters values ($1, 1)
+  on conflict (key) do update set count = counters.count + 1 returning count`;
 
 let connectionString = "";
 let pool: pg.Pool;
-let queue = "";
+let variant = "";
 let opened: Promise<Queue> | undefined;
 
 async function hasNoRow(query: string): Promise<boolean> {
@@ -31,9 +33,37 @@ async function countOf(
   name: string,
   text: string,
   key: string,
+  client: pg.Pool | pg.PoolClient = pool,
 ): Promise<number> {
-  const { rows } = await pool.query({ name, text, values: [key] });
+  const { rows } = await client.query({ name, text, values: [key] });
   return Number(rows[0]?.count ?? 0);
+}
+
+/** Does what a method does: it locks and reads the state, and then writes what the application has computed. */
+async function incrementInTransaction(key: string): Promise<number> {
+  const client = await pool.connect();
+  try {
+    await client.query("begin");
+    const count = await countOf(
+      "lock",
+      "select count from counters where key = $1 for update",
+      key,
+      client,
+    );
+    await client.query(
+      count > 0
+        ? {
+          name: "update",
+          text: "update counters set count = $2 where key = $1",
+          values: [key, count + 1],
+        }
+        : { text: UPSERT, values: [key] },
+    );
+    await client.query("commit");
+    return count + 1;
+  } finally {
+    client.release();
+  }
 }
 
 /** Its jobs go to one task after the other. */
@@ -104,7 +134,7 @@ async function pgBoss(): Promise<Queue> {
 await serveApps({
   open(args) {
     connectionString = args.text("url");
-    queue = args.text("queue");
+    variant = args.text("variant");
     pool = new pg.Pool({ connectionString, idleTimeoutMillis: 0 });
     pool.on("error", fail).on(
       "connect",
@@ -115,17 +145,32 @@ await serveApps({
   counters: () =>
     Promise.resolve({
       increment: (key) =>
-        countOf(
-          "increment",
-          `insert into counters values ($1, 1)
-          on conflict (key) do update set count = counters.count + 1 returning count`,
-          key,
-        ),
+        variant === "transaction"
+          ? incrementInTransaction(key)
+          : countOf("increment", UPSERT, key),
       read: (key) =>
         countOf("read", "select count from counters where key = $1", key),
     }),
+  orders: () =>
+    Promise.resolve({
+      save: (key, { seller, state }) =>
+        pool.query("insert into orders values ($1, $2, $3)", [
+          key,
+          seller,
+          state,
+        ]),
+      async find({ seller, state }) {
+        const { rows } = await pool.query({
+          name: "find",
+          text:
+            "select * from orders where seller = $1 and state = $2 order by created desc limit 50",
+          values: [seller, state],
+        });
+        return rows;
+      },
+    }),
   jobs: (name) =>
-    opened ??= queue === "pg-boss"
+    opened ??= variant === "pg-boss"
       ? pgBoss()
       : graphileWorker(name === "application" ? QUEUES : 1),
   sessions(Store) {

@@ -15,6 +15,7 @@ import type { StoreClass } from "@devts/devts/adapters/express-session";
 import { type Command, pause } from "../../serve.ts";
 import type { Values } from "../../values.ts";
 import { chatServer, type Rooms } from "./apps_chat.ts";
+import { fillOrders, type Orders, searchOrders } from "./apps_orders.ts";
 import { serve } from "./role.ts";
 
 /** A queue whose jobs are processed by all servers. */
@@ -50,6 +51,7 @@ export interface Backend {
   sessions(Store: StoreClass): Promise<unknown>;
   /** Returns the rooms of a chat. */
   rooms?(): Promise<Rooms>;
+  orders?(): Promise<Orders>;
   limits?(rule: typeof RULE): Promise<Increment>;
   /** Serves documents of Yjs on a free port, and returns it. */
   documents?(): Promise<number>;
@@ -70,6 +72,7 @@ export async function serveApps(
 ): Promise<never> {
   const counters = once(() => backend.counters());
   const limits = once(() => backend.limits?.(RULE) ?? lacks("rate limits"));
+  const orders = once(() => backend.orders?.() ?? lacks("orders"));
   const queues = new Map<string, Promise<Queue>>();
   /** The queue that the command `queue` has chosen. */
   let queueName = "jobs";
@@ -98,6 +101,7 @@ export async function serveApps(
   const calls: Readonly<Record<string, () => Promise<() => Promise<unknown>>>> =
     {
       limits: () => limits().then((increment) => () => increment(anyKey())),
+      searches: () => orders().then((all) => () => searchOrders(all)),
       counters: () =>
         counters().then(({ increment }) => async () => {
           await increment(anyKey());
@@ -185,6 +189,7 @@ export async function serveApps(
       written += KEYS;
       return {};
     },
+    fillOrders: () => orders().then(fillOrders).then(() => ({})),
     written: () => ({ count: written }),
     stored: async () => ({ count: await sumOf((await counters()).read) }),
     increment: async (args) => ({
