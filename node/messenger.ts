@@ -584,6 +584,7 @@ function nodeInternals(
     addRelay: (relay) => network.addRelay(relay),
     addressesAt: (ips) => network.addressesAt(ips),
     linkClosedAt: (id) => network.linkClosedAt(id),
+    isGuest: () => network.isGuest,
     isUnannounced: (id) => services.recipients.isUnannounced(id),
     mayHandle: (id, name) =>
       id === context.id

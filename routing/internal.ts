@@ -4,3 +4,7 @@
  * @module
  */
 export { backoff } from "./common/timers.ts";
+export type {
+  NodeMembershipContext,
+  PeriodicTimers,
+} from "./common/periodic_timers.ts";

@@ -58,6 +58,8 @@ export interface NodeInternals {
   addressesAt(ips: () => readonly string[]): readonly string[];
   /** Returns the time at which a node closed its link without a goodbye, in ms; `null` if that is open, or ended otherwise. */
   linkClosedAt(id: string): number | null;
+  /** Returns true if this node is a guest. */
+  isGuest(): boolean;
   /** Returns true if this node reaches another one, and does not know yet which events it handles. */
   isUnannounced(id: string): boolean;
   /** Returns false only if a node, also this one, is known to have no handler for exactly this full name. */

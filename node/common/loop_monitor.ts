@@ -1,4 +1,5 @@
 import type { Clock } from "@devts/routing";
+import { sharedTimers } from "./shared_timers.ts";
 
 /** Interval between the checks, in ms. */
 const INTERVAL = 1_000;
@@ -50,8 +51,9 @@ export class LoopMonitor {
   }
 
   #schedule(): void {
-    this.#dueAt = this.#clock.now() + INTERVAL;
-    this.#cancel = this.#clock.after(INTERVAL, () => {
+    const timers = sharedTimers(this.#clock);
+    this.#dueAt = timers.next(INTERVAL);
+    this.#cancel = timers.after(INTERVAL, () => {
       const isLong = this.#measure() >= LONG_DELAY;
       this.#schedule();
       this.onCheck(INTERVAL);

@@ -1,5 +1,6 @@
 import type { Clock } from "@devts/routing";
 import { LeaseClock } from "./lease_clock.ts";
+import { sharedTimers } from "./shared_timers.ts";
 
 /** Shortest pause that counts, in ms: other nodes may have dropped messages to this one. */
 const MIN_PAUSE = 5_000;
@@ -76,7 +77,7 @@ export class PauseWatch {
   }
 
   #next(): void {
-    this.#cancel = this.#clock.after(CHECK_INTERVAL, () => {
+    this.#cancel = sharedTimers(this.#clock).after(CHECK_INTERVAL, () => {
       this.#next();
       this.check();
     });

@@ -7,6 +7,10 @@ import { sharedTimers } from "./shared_timers.ts";
 class ManualTimers {
   readonly pending = new Set<() => void>();
 
+  now(): number {
+    return 0;
+  }
+
   after(_: number, callback: () => void): () => void {
     this.pending.add(callback);
     return () => void this.pending.delete(callback);
@@ -19,7 +23,7 @@ class ManualTimers {
   }
 }
 
-Deno.test("periodic work joins the timer of its interval, and then keeps the interval", async () => {
+Deno.test("periodic work runs at the multiples of its interval", async () => {
   const clock = new VirtualClock();
   const times: string[] = [];
   const repeat = (name: string, interval: number): void =>
@@ -32,7 +36,7 @@ Deno.test("periodic work joins the timer of its interval, and then keeps the int
   repeat("b", 100);
   repeat("c", 150);
   await pass(clock, 200);
-  assertEquals(times, ["a 100", "b 100", "c 180", "a 200", "b 200"]);
+  assertEquals(times, ["a 100", "b 100", "c 150", "a 200", "b 200"]);
 });
 
 Deno.test("a shared timer ends with its last callback", () => {

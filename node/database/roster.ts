@@ -6,6 +6,7 @@ import { pause } from "@devts/routing/clock";
 import type { NodeInternals } from "../behaviours/node_internals.ts";
 import type { Scope } from "../behaviours/scope.ts";
 import { printable } from "../common/printable.ts";
+import { sharedTimers } from "../common/shared_timers.ts";
 import { newPartName } from "../behaviours/process_names.ts";
 import type { DatabaseBackend, Heartbeat, StoredRun } from "./backend.ts";
 
@@ -150,12 +151,11 @@ export class Roster {
   /** Sends heartbeats until the behaviour ends. */
   async keepBeating(): Promise<void> {
     const { clock, signal } = this.#scope;
-    for (let time = 0; !signal.aborted;) {
-      await pause(clock, Math.max(0, INTERVAL - time), signal);
-      const start = clock.now();
-      await this.beat();
-      time = clock.now() - start;
-    }
+    const next = (): Promise<void> =>
+      pause(sharedTimers(clock), INTERVAL, signal);
+    await next();
+    // After a slow heartbeat, the next one follows at once.
+    while (!signal.aborted) await Promise.all([next(), this.beat()]);
   }
 
   /** Sends a heartbeat, unless one is on its way. Resolves to false if it fails. */

@@ -18,6 +18,7 @@
  */
 import type { Codec } from "@devts/protocol";
 import type { Clock, NodeId } from "@devts/routing";
+import { sharedTimers } from "../common/shared_timers.ts";
 import { ServerLimitError } from "../errors.ts";
 import { Fifo } from "../common/fifo.ts";
 import { SlabPool } from "../wire/slab.ts";
@@ -667,13 +668,16 @@ export class Batcher {
       this.#spare.some(({ isLarge }) => isLarge);
   }
 
-  #releaseLater(): void {
+  #releaseLater(isRepeated = false): void {
+    const { clock } = this.#options;
     this.#used = this.#cancelRelease !== null;
-    this.#cancelRelease ??= this.#options.clock.after(RELEASE_AFTER, () => {
+    // Heartbeats alone keep this timer running, so it joins theirs.
+    const timers = isRepeated ? sharedTimers(clock) : clock;
+    this.#cancelRelease ??= timers.after(RELEASE_AFTER, () => {
       this.#cancelRelease = null;
       // The next idle turn starts the timer again.
       if (this.#busy) return;
-      if (this.#used) this.#releaseLater();
+      if (this.#used) this.#releaseLater(true);
       else this.#releaseMemory();
     });
   }

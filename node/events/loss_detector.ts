@@ -13,6 +13,7 @@
 import type { Clock, LeaveReason, NodeId, Peer } from "@devts/routing";
 import type { Service } from "../service.ts";
 import { setBounded } from "../common/bounded.ts";
+import { sharedTimers } from "../common/shared_timers.ts";
 import {
   readLossMessage,
   type SentMessage,
@@ -236,7 +237,7 @@ export class LossDetector implements Service {
   }
 
   #schedule(): () => void {
-    return this.#options.clock.after(INTERVAL, () => {
+    return sharedTimers(this.#options.clock).after(INTERVAL, () => {
       this.#cancel = null;
       this.#settle();
       if (this.#reportAll()) this.#cancel ??= this.#schedule();

@@ -18,7 +18,6 @@ import type {
   Lane,
   MemberEvent,
   Membership,
-  MembershipContext,
   NodeId,
   Peer,
   QueueGroupRouter,
@@ -26,6 +25,8 @@ import type {
   RouterContext,
   WithCounters,
 } from "@devts/routing";
+import type { NodeMembershipContext } from "@devts/routing/internal";
+import { sharedTimers } from "../common/shared_timers.ts";
 import { makeLayer } from "../common/options.ts";
 import type { NodeContext } from "../context.ts";
 import { settledWithin } from "../drainer.ts";
@@ -562,7 +563,7 @@ export class Network {
 
   // -- Membership --
 
-  #membershipContext(): MembershipContext {
+  #membershipContext(): NodeMembershipContext {
     const { clock, wallClock, random } = this.#context;
     const { localPeer } = this;
     return {
@@ -570,6 +571,7 @@ export class Network {
         return localPeer.peer;
       },
       clock,
+      timers: sharedTimers(clock),
       wallClock,
       random,
       send: (to, message) => this.#sendMembership(to, message),

@@ -33,7 +33,8 @@ import {
   type ObjectClass,
   remoteMethods,
 } from "./api/keyed_object.ts";
-import { LeaseClock } from "../common/lease_clock.ts";
+import type { LeaseClock } from "../common/lease_clock.ts";
+import { pulseOf } from "../common/pulse.ts";
 import { OwnerMonitor } from "./client/owner_monitor.ts";
 import { ServerMonitor } from "./client/server_monitor.ts";
 import { MemoryBudget, sharedBudgetOf } from "./owner/memory/memory_budget.ts";
@@ -207,7 +208,7 @@ function sharedParts(settings: PartsSettings, oldNodes: OldNodes): SharedParts {
     exchange,
     table,
     owned: new Map<number, OwnedPartition>(),
-    ownerClock: new LeaseClock(scope),
+    ownerClock: pulseOf(scope).leaseClock,
     owners: new OwnerMonitor({ scope, exchange, table }),
   };
   const watches = new Watches(routing);

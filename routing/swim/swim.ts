@@ -79,6 +79,10 @@ import type {
   Peer,
   WithCounters,
 } from "../types.ts";
+import type {
+  NodeMembershipContext,
+  PeriodicTimers,
+} from "../common/periodic_timers.ts";
 
 /** Options of {@linkcode swim}. */
 export interface SwimOptions {
@@ -246,7 +250,7 @@ class Swim
     ConfirmingMembership,
     WithCounters {
   readonly format = "swim";
-  readonly #context: MembershipContext;
+  readonly #context: NodeMembershipContext;
   readonly #limits: MemberStatesLimits;
   readonly #memberList: MemberList;
   readonly #deadMembers: DeadMembers;
@@ -546,16 +550,21 @@ class Swim
     if (this.#started) return;
     this.#started = true;
     // A random delay, so that nodes that start together do not probe together.
-    this.#planTick(this.#limits.interval * this.#context.random());
+    const { clock, timers } = this.#context;
+    const delay = this.#limits.interval * this.#context.random();
+    if (timers?.alignTo(clock.now() + delay)) {
+      this.#planTick(this.#limits.interval, timers);
+    } else this.#planTick(delay);
     this.#sync.plan();
   }
 
-  #planTick(delay: number): void {
-    const dueAt = this.#context.clock.now() + delay;
-    this.#cancelTick = this.#context.clock.after(delay, () => {
+  #planTick(delay: number, timers?: PeriodicTimers): void {
+    const { clock } = this.#context;
+    const dueAt = timers?.next(delay) ?? clock.now() + delay;
+    this.#cancelTick = (timers ?? clock).after(delay, () => {
       const isLate = this.#health.isLate(dueAt);
       if (isLate) this.#probes.invalidate();
-      this.#planTick(this.#limits.interval);
+      this.#planTick(this.#limits.interval, timers);
       this.#listen(isLate);
       this.#tick();
     });

@@ -96,6 +96,14 @@ export const EXCEPTIONS: readonly Exception[] = [
     internal:
       "It fails a statement by its name, and misses it if that shares a statement with the renewal of a lease. Our version of the test sees both.",
   },
+  {
+    file: "node/objects/tests/many_features_test.ts",
+    test:
+      "idle features share their timers, and their questions for lost events",
+    error: "many_features_test.ts:96:",
+    internal:
+      "It expects exactly 136 internal messages of idle servers, which now send 4.",
+  },
   ...["0.3.0", "0.4.0"].map((release) => ({
     file: "node/objects/old_nodes_test.ts",
     test:

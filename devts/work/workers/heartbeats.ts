@@ -1,9 +1,20 @@
 /**
  * Nodes with jobs or messages send heartbeats to all nodes that store the queue or topic, as any of these may own it
  * next. They show which workers answer now, and which process a node of 0.5.0 is.
+ *
+ * The workers of each feature are a **part** of their process. The heartbeats of one moment travel as one event that
+ * lists their parts. So a feature that has closed gets no jobs just because its process lives.
  */
 import type { Scope } from "@devts/node";
-import type { Processes } from "@devts/node/internal";
+import {
+  internalsOf,
+  listIn,
+  type Processes,
+  processOf,
+  runsAtLeast,
+  setBounded,
+  stringUpTo,
+} from "@devts/node/internal";
 
 /** The event of {@linkcode Heartbeats}. */
 export interface HeartbeatEvents {
@@ -11,6 +22,16 @@ export interface HeartbeatEvents {
   working(process: string): void;
 }
 
+interface SharedEvents {
+  /** The same for several features: the name of a process, and then the rest of the name of each part. */
+  working(names: string[]): void;
+}
+
+/** Maximum number of parts of a node that are remembered. The others have to ask for their jobs. */
+const MAX_PARTS = 4_096;
+/** Maximum number of parts in an event, and length of a name. */
+const MAX_LISTED = 256;
+const MAX_NAME = 64;
 /** Shortest interval between two heartbeats, in ms. */
 const INTERVAL = 500;
 /** Time after a heartbeat for which its process counts as alive, in ms. */
@@ -20,11 +41,7 @@ const FRESH = 1_500;
 export class Heartbeats {
   readonly #scope: Scope<HeartbeatEvents>;
   readonly #self: string;
-  /** The last heartbeats by node, with their times in ms. */
-  readonly #beats = new Map<
-    string,
-    { readonly process: string; readonly at: number }
-  >();
+  readonly #shared: SharedHeartbeats;
   /** Time of the last own heartbeat. */
   #sent = -Infinity;
 
@@ -32,22 +49,15 @@ export class Heartbeats {
   constructor(scope: Scope<HeartbeatEvents>, self: string) {
     this.#scope = scope;
     this.#self = self;
+    this.#shared = internalsOf(scope).node.shared(create, "devts.heartbeats");
   }
 
   /** Follows the other nodes from now on. */
   listen(processes: Pick<Processes, "heard">): void {
-    const { clock, members } = this.#scope;
-    this.#scope.on("working", (process, { from }) => {
-      if (!members.has(from)) return;
-      processes.heard(from, process);
-      this.#beats.set(from, { process, at: clock.now() });
+    this.#shared.listen(processes);
+    this.#scope.on("working", (part, { from }) => {
+      if (isName(part)) this.#shared.heard(from, [part]);
     });
-    this.#scope.onSystem(
-      "leave",
-      ({ member }) => this.#beats.delete(member.id),
-    );
-    // After a pause of this node, old heartbeats look new.
-    this.#scope.onSystem("resume", () => this.#beats.clear());
   }
 
   /** Sends a heartbeat, unless one was just sent. */
@@ -55,15 +65,91 @@ export class Heartbeats {
     const now = this.#scope.clock.now();
     if (now - this.#sent < INTERVAL) return;
     this.#sent = now;
-    // Without heartbeats, the lease still frees the jobs.
-    this.#scope.emit("working", this.#self).catch(() => {});
+    this.#shared.send(this.#self, this.#scope);
   }
 
   /** Returns true if a process is this one, or has just sent a heartbeat. */
   isAlive(node: string, process: string): boolean {
-    if (process === this.#self) return true;
-    const beat = this.#beats.get(node);
-    return beat?.process === process &&
-      this.#scope.clock.now() - beat.at < FRESH;
+    return process === this.#self ||
+      this.#scope.clock.now() - this.#shared.heardAt(node, process) < FRESH;
+  }
+}
+
+const isName = stringUpTo(MAX_NAME);
+
+function create(scope: Scope<SharedEvents>): SharedHeartbeats {
+  return new SharedHeartbeats(scope);
+}
+
+/** The heartbeats of all features of a node. */
+class SharedHeartbeats {
+  readonly #scope: Scope<SharedEvents>;
+  /** For each member, the time of the last heartbeat of each part, in ms. */
+  readonly #beats = new Map<string, Map<string, number>>();
+  /** The own parts whose heartbeats are about to be sent, with their features. */
+  readonly #due = new Map<string, Scope<HeartbeatEvents>>();
+  #processes: Pick<Processes, "heard"> | null = null;
+
+  constructor(scope: Scope<SharedEvents>) {
+    this.#scope = scope;
+    scope.onSystem("leave", ({ member }) => this.#beats.delete(member.id));
+    // After a pause of this node, old heartbeats look new.
+    scope.onSystem("resume", () => this.#beats.clear());
+  }
+
+  listen(processes: Pick<Processes, "heard">): void {
+    if (this.#processes) return;
+    this.#processes = processes;
+    this.#scope.on("working", (names, { from }) => {
+      if (internalsOf(this.#scope).isGuest(from)) return;
+      const [process = "", ...rests] = listIn(names, 1 + MAX_LISTED).filter(
+        isName,
+      );
+      this.heard(from, rests.map((rest) => process + rest));
+    });
+  }
+
+  heard(node: string, parts: readonly string[]): void {
+    const { clock, members } = this.#scope;
+    if (!members.has(node) || parts[0] === undefined) return;
+    this.#processes?.heard(node, parts[0]);
+    const beats = this.#beats.get(node) ?? new Map<string, number>();
+    this.#beats.set(node, beats);
+    const now = clock.now();
+    for (const part of parts) setBounded(beats, part, now, MAX_PARTS);
+  }
+
+  heardAt(node: string, part: string): number {
+    return this.#beats.get(node)?.get(part) ?? -Infinity;
+  }
+
+  send(part: string, feature: Scope<HeartbeatEvents>): void {
+    if (this.#due.size === 0) queueMicrotask(() => this.#flush());
+    if (this.#due.set(part, feature).size >= MAX_LISTED) this.#flush();
+  }
+
+  /** Ignores failures: without heartbeats, the lease still frees the jobs. */
+  #flush(): void {
+    const parts = [...this.#due.keys()];
+    if (parts.length > 1 && this.#mayShare) {
+      const process = processOf(parts[0] ?? "");
+      const rests = parts.map((part) => part.slice(process.length));
+      this.#scope.emit("working", [process, ...rests]).catch(() => {});
+    } else {
+      for (const [part, feature] of this.#due) {
+        if (!feature.signal.aborted) {
+          feature.emit("working", part).catch(() => {});
+        }
+      }
+    }
+    this.#due.clear();
+  }
+
+  /** `false` for a guest, which has rights to single features. */
+  get #mayShare(): boolean {
+    const scope = this.#scope;
+    return !scope.signal.aborted && !internalsOf(scope).node.isGuest() &&
+      // Delete in 0.8.0: an owner of 0.6.0 only knows the event of its feature.
+      scope.members.keys().every((id) => runsAtLeast(scope, id, "0.7.0"));
   }
 }

@@ -11,6 +11,7 @@ import {
   alarmIn,
   followInTests,
   inParallel,
+  outsideRequest,
   reasonOf,
   sharedTimers,
   startAfter,
@@ -20,7 +21,7 @@ import type { AlarmLanes } from "@devts/node/objects/internal";
 import { pause } from "@devts/routing/clock";
 import { LANES, type Range, rangeOf } from "../rows.ts";
 
-/** Interval at which a process looks for new partitions, in ms. */
+/** Interval at which a process visits its new partitions, in ms. */
 const CHECK = 2_000;
 /** Number of runs that are woken at the same time. */
 const AT_ONCE = 32;
@@ -63,11 +64,11 @@ function searchesAt(now: number): Search[] {
 }
 
 /** Calls `wake` with the key of each such run in the partitions that this node takes, until the scope ends. */
-export async function wakeAfterTakeovers(
+export function wakeAfterTakeovers(
   scope: Scope,
   lanes: AlarmLanes,
   wake: (key: string) => Promise<unknown>,
-): Promise<void> {
+): void {
   const { clock, signal, draining, logger } = scope;
   const visited = new WeakSet<object>();
 
@@ -123,8 +124,19 @@ export async function wakeAfterTakeovers(
   let visiting = Promise.resolve();
   const catchUp = (): Promise<void> => visiting = visiting.then(visitNew);
   followInTests(scope, { catchUp });
-  while (!signal.aborted) {
-    await pause(sharedTimers(clock), CHECK, signal);
-    await catchUp();
+
+  let isPlanned = false;
+  async function visitAll(): Promise<void> {
+    if (isPlanned) return;
+    isPlanned = true;
+    const hasNew = (): boolean =>
+      lanes.owned.values().some((owned) => !visited.has(owned));
+    while (hasNew() && !signal.aborted) {
+      await pause(sharedTimers(clock), CHECK, signal);
+      await catchUp();
+    }
+    isPlanned = false;
   }
+  lanes.onOpened = () => void outsideRequest(visitAll);
+  visitAll();
 }

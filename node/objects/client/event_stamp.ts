@@ -1,6 +1,6 @@
 /**
- * Lets all features of a node share their search for lost events. Each queue and topic is watched, so an idle server
- * would otherwise ask another one dozens of questions every two seconds.
+ * Lets all features of a node share their search for lost events beside 0.6.0, whose owners do not report their counts.
+ * Each queue and topic is watched, so an idle server would otherwise ask dozens of questions every two seconds.
  *
  * An owner adds its **stamp** to each answer. That changes with any count of events, of any feature. So one feature
  * asks first, and another one asks only if its own last answer had another stamp.

@@ -2,9 +2,7 @@
  * Those who watch keys. The owner of a key sends its events to each node with watchers once. If a node
  * has missed an event, or there is another owner, its watchers begin again with the present state.
  *
- * The owner counts the events to each member. Nodes with watchers ask for this number, so that they also
- * notice the loss of the last event. If a node leaves, the owner forgets its watchers and this number, and
- * begins another count when they are back: from the new one, the node learns that it was away.
+ * The owner counts the events to each member, so that these also notice the loss of the last one: see `event_counts.ts`.
  */
 import type { Codec } from "@devts/protocol";
 import { pause } from "@devts/routing/clock";
@@ -14,6 +12,7 @@ import {
   callbackFailed,
   internalsOf,
 } from "../../behaviours/scope_internals.ts";
+import { runsAtLeast } from "../../behaviours/releases.ts";
 import type { Scope } from "../../behaviours/scope.ts";
 import { reasonOf } from "../../errors.ts";
 import { sharedTimers } from "../../common/shared_timers.ts";
@@ -31,6 +30,8 @@ import {
   FOLLOW,
   PAGE,
   readName,
+  SENT,
+  SENT_PAGES,
   UNFOLLOW,
   UNWATCH,
   WATCH,
@@ -39,6 +40,7 @@ import {
 import {
   readCounted,
   readEvent,
+  readSent,
   readWatch,
   readWatched,
   type SentEvents,
@@ -52,6 +54,7 @@ import { VALUE } from "../wire/call_messages.ts";
 import type { NameOf } from "../api/counters.ts";
 import type { Exchange, ExchangeEvents } from "../peers/exchange.ts";
 import type { ObjectEvent } from "../owner/commits.ts";
+import { CHECK, EventCounts, NOTHING } from "./event_counts.ts";
 import { type EventStamp, eventStampOf } from "./event_stamp.ts";
 import type { OwnerMonitor } from "./owner_monitor.ts";
 import type { Position, PositionHandler } from "./watch_source.ts";
@@ -73,8 +76,6 @@ const LONG_TIMEOUT = 20_000;
 const RETRY = 100;
 /** Pause before the next attempt if `onWatch` has thrown, or its result is too long, in ms. */
 const RETRY_STATE = 2_000;
-/** Interval at which a node checks whether it has missed the last events, in ms. */
-const CHECK = 2_000;
 /** Maximum number of events that wait for the state of a key. */
 const MAX_EARLY = 10_000;
 
@@ -84,12 +85,14 @@ const OF_EVENTS = {
   unwatch: UNWATCH,
   event: EVENT,
   count: COUNT,
+  sent: SENT,
 };
 const OF_LOGS = {
   watch: FOLLOW,
   unwatch: UNFOLLOW,
   event: PAGE,
   count: COUNT_PAGES,
+  sent: SENT_PAGES,
 };
 
 /** Receives the state and the events of a key. */
@@ -124,9 +127,6 @@ interface ReceivedEvents {
   /** The stamp of the last answer with this count. */
   stamp?: number | null;
 }
-
-/** The count of sent events for a node that is not a member. */
-const NOTHING: SentEvents = { session: 0, count: 0 };
 
 /** The nodes that watch a key of this node. */
 interface Audience {
@@ -170,8 +170,7 @@ export class Watches {
   /** The highest number of an event of keys that nobody watches any more. Later events have higher ones. */
   #lastEvent = 0;
   /** The events to each member that has asked for some. */
-  readonly #sent = new Map<string, SentEvents>();
-  #lastSession: number;
+  readonly #sent: EventCounts;
   readonly #stamp: EventStamp;
   readonly #watches = new Map<string, Watch>();
   /** The events of the owners of these keys. */
@@ -186,12 +185,12 @@ export class Watches {
     this.#codec = scope.codec;
     this.#encoder = new Encoder(scope.codec);
     // Another run of this node begins elsewhere.
-    this.#lastSession = Math.floor(scope.random() * 2 ** 47);
-    this.#stamp = eventStampOf(scope, this.#lastSession);
+    const session = Math.floor(scope.random() * 2 ** 47);
+    this.#sent = new EventCounts(scope, exchange, kinds.sent, session);
+    this.#stamp = eventStampOf(scope, session);
     // This node may have closed the same feature before.
     this.#stamp.change();
     scope.onSystem("leave", ({ member: { id } }) => {
-      this.#sent.delete(id);
       this.#stamp.change();
       for (const key of this.#audiences.keys()) this.#leave(key, id);
     });
@@ -211,10 +210,16 @@ export class Watches {
       this.#event(event.key, event.epoch, event.n, event.data, from);
       return null;
     });
+    exchange.on(kinds.sent, (reader, from) => {
+      const sent = readSent(reader);
+      if (this.#watches.size > 0) this.#check(from, sent, 0);
+      return () => {};
+    });
+    scope.draining.addEventListener("abort", () => this.#checkOwners());
     exchange.on(kinds.count, (_reader, from) => {
       // A guest must not learn how busy other features are.
       const stamp = internalsOf(scope).isGuest(from) ? null : this.#stamp.value;
-      return (to) => writeCounted(to, { ...this.#sentTo(from), stamp });
+      return (to) => writeCounted(to, { ...this.#sent.to(from), stamp });
     });
   }
 
@@ -245,7 +250,7 @@ export class Watches {
     watch.watchers.add(watcher);
     watch.waiting.add(watcher);
     this.#start(key, watch);
-    if (!this.#isChecking) this.#checkOwners();
+    this.#checkOwners();
     return {
       [Symbol.dispose]: (): void => {
         watch.waiting.delete(watcher);
@@ -263,6 +268,7 @@ export class Watches {
       const epoch = this.#entryOf(key)?.epoch;
       this.#restart(key, watch, ({ at }) => at?.epoch !== epoch);
     }
+    this.#checkOwners();
   }
 
   /** Forgets the watchers of a partition that this node no longer owns. */
@@ -294,9 +300,7 @@ export class Watches {
           this.#event(key, epoch, n, data, node);
           continue;
         }
-        const { session, count } = this.#sentTo(node);
-        const sent = { session, count: count + 1 };
-        this.#sent.set(node, sent);
+        const sent = this.#sent.add(node);
         this.#stamp.change();
         const event = { ...sent, key, epoch, n, data };
         exchange.tell(node, this.#kinds.event, (to) => writeEvent(to, event));
@@ -304,9 +308,11 @@ export class Watches {
     }
   }
 
-  /** Looks for lost events while keys are watched. */
+  /** Forgets former owners, and asks for lost events while an owner does not report its count. */
   async #checkOwners(): Promise<void> {
-    const { clock, signal, id } = this.#context.scope;
+    if (this.#isChecking) return;
+    const { scope } = this.#context;
+    const { clock, signal, draining, id } = scope;
     this.#isChecking = true;
     while (this.#watches.size > 0 && !signal.aborted) {
       await pause(sharedTimers(clock), CHECK, signal);
@@ -317,7 +323,13 @@ export class Watches {
       for (const node of this.#received.keys()) {
         if (!owners.has(node)) this.#received.delete(node);
       }
-      for (const node of owners) if (node !== id) this.#checkOwner(node);
+      owners.delete(id);
+      const silent = [...owners].filter((node) =>
+        // Delete in 0.8.0, with `event_stamp.ts`: an owner of 0.6.0 reports to nobody.
+        draining.aborted || !runsAtLeast(scope, node, "0.7.0")
+      );
+      if (silent.length === 0) break;
+      for (const node of silent) this.#checkOwner(node);
     }
     this.#isChecking = false;
   }
@@ -341,17 +353,6 @@ export class Watches {
     this.#stamp.share(node, stamp, clock.now());
   }
 
-  /** Returns the events to a node. The first ones since it became a member begin another session. */
-  #sentTo(node: string): SentEvents {
-    const known = this.#sent.get(node);
-    if (known) return known;
-    const { id, members } = this.#context.scope;
-    if (node !== id && !members.has(node)) return NOTHING;
-    const sent = { session: ++this.#lastSession, count: 0 };
-    this.#sent.set(node, sent);
-    return sent;
-  }
-
   /** Adds a node to those who watch a key. Resolves to the state. */
   async #join(
     partition: number,
@@ -360,10 +361,10 @@ export class Watches {
     node: string,
   ): Promise<WatchAnswer> {
     const own = this.#context.owned.get(partition);
-    let before = { ...this.#sentTo(node), n: 0 };
+    let before = { ...this.#sent.to(node), n: 0 };
     if (own?.quorum.epoch !== epoch) return { ...before, reply: "moved" };
     const register = (): boolean => {
-      const sent = this.#sentTo(node);
+      const sent = this.#sent.to(node);
       // The node has left while the key was loaded.
       if (sent === NOTHING) return false;
       let audience = this.#audiences.get(key);

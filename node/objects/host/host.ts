@@ -183,6 +183,7 @@ export class ObjectHost implements TableFollower {
       opened: () => {
         this.relabeller.wake();
         this.#stranded?.opened();
+        traitsOf(this.#context.Class)?.lanes?.onOpened();
         this.#context.onOpened();
       },
       ended: (partition) => {

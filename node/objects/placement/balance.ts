@@ -68,8 +68,8 @@ class Shares {
 
 /** The features of one node that have a single partition. */
 export class Balance {
-  /** Rises with each change. */
-  version = 0;
+  /** Are called after each change. */
+  readonly followers: Set<() => void> = new Set();
   readonly #features = new Map<string, Feature>();
   /** For each set of servers, the next owners of its features. */
   readonly #plans = new Map<string, ReadonlyMap<string, string>>();
@@ -84,7 +84,7 @@ export class Balance {
     if (feature) this.#features.set(name, feature);
     else this.#features.delete(name);
     this.#plans.clear();
-    this.version++;
+    for (const follower of this.followers) follower();
   }
 
   /** Returns the node that should own a feature, or an empty string. */

@@ -111,6 +111,7 @@ export class DatabasePlacement implements Placement {
     );
     instance.follow((hasLost) => {
       if (hasLost) context.onLoss();
+      hosts.follower?.recheck();
     }, signal);
   }
 

@@ -12,6 +12,8 @@ export interface HostFollower {
   livenessChanged(): void;
   /** Another node has begun or ceased to use the objects, or has begun to drain. */
   useChanged(): void;
+  /** The storage that the hosts share has another instance. */
+  recheck(): void;
 }
 
 /** Follows the other hosts of the table. */

@@ -1,6 +1,6 @@
 /** Ranks the hosts that can own a partition: by its hash, or by the balance if the feature has no other partition. */
 import { runsAtLeast } from "../../behaviours/releases.ts";
-import { perNode } from "../../behaviours/scope_internals.ts";
+import { internalsOf, perNode } from "../../behaviours/scope_internals.ts";
 import { Balance } from "./balance.ts";
 import type { Placement, PlacementContext } from "./placement.ts";
 import { nodeOf, type PartitionEntry } from "./table.ts";
@@ -11,17 +11,25 @@ export class OwnerRanking {
   readonly #context: PlacementContext;
   readonly #placement: Placement;
   readonly #balance: Balance | null;
-  #version = 0;
 
-  constructor(context: PlacementContext, placement: Placement) {
+  /** `onChange` is called if other features may have changed the ranking. */
+  constructor(
+    context: PlacementContext,
+    placement: Placement,
+    onChange: () => void,
+  ) {
     const { scope, times } = context;
     this.#context = context;
     this.#placement = placement;
     this.#balance = times.partitions === 1 ? balanceOf(scope) : null;
-    scope.signal.addEventListener(
-      "abort",
-      () => this.#balance?.update(scope.name, null),
-    );
+    if (!this.#balance || scope.signal.aborted) return;
+    this.#balance.followers.add(onChange);
+    // The balance waits until all servers have announced their releases.
+    internalsOf(scope).node.followHandlers(onChange, scope.signal);
+    scope.signal.addEventListener("abort", () => {
+      this.#balance?.followers.delete(onChange);
+      this.#balance?.update(scope.name, null);
+    });
   }
 
   /** Returns the hosts that can own a partition, the preferred one first. */
@@ -32,13 +40,6 @@ export class OwnerRanking {
     const node = this.#balance.ownerOf(this.#context.scope.name);
     const first = hosts.find((host) => nodeOf(host) === node);
     return first ? [...new Set([first, ...hosts])] : hosts;
-  }
-
-  /** Returns true if other features may have changed the ranking since the last call. */
-  hasChanged(): boolean {
-    const before = this.#version;
-    this.#version = this.#balance?.version ?? 0;
-    return this.#version !== before;
   }
 
   /** Reports the owner of this feature and its candidates to the balance. */

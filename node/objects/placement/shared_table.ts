@@ -6,7 +6,6 @@ import { pause } from "@devts/routing/clock";
 import type { Scope } from "../../behaviours/scope.ts";
 import { majorityHas } from "../../common/majority.ts";
 import { sharedTimers } from "../../common/shared_timers.ts";
-import { Sleep } from "../../common/sleep.ts";
 import { votersOf } from "../../coordination/coordination.ts";
 import { CoordinationError } from "../../coordination/errors.ts";
 import { OBJECT_TABLES } from "../../coordination/keys.ts";
@@ -29,11 +28,11 @@ import type { Exchange, ExchangeEvents } from "../peers/exchange.ts";
 import { isAway } from "../../behaviours/members.ts";
 import { highestEpoch, withMinEpoch } from "./restore.ts";
 import { nodeOf, type ObjectTable } from "./table.ts";
+import { keepComparing } from "./table_comparison.ts";
 import { withCheckedMarks } from "./table_labels.ts";
 
-/** Interval at which a node compares its table with another one, in ms, and the one while nothing changes. */
+/** Interval at which a node compares its table with another one after a change, in ms. */
 const COMPARE = 2_000;
-const CALM_COMPARE = 10_000;
 /** Time after a change of the table or the members in which a node may have missed a table, in ms. */
 const UNREST = 20_000;
 
@@ -79,7 +78,7 @@ export class SharedTable {
   #isGuest = false;
   /** When the table or the members last changed, in ms. */
   #changedAt = -Infinity;
-  readonly #sleep = new Sleep();
+  #state: "unwatched" | "calm" | "restless" = "unwatched";
 
   constructor(context: SharedTableContext) {
     const { scope, exchange } = context;
@@ -133,25 +132,37 @@ export class SharedTable {
   }
 
   /** Compares the table with those of others from time to time, until the behaviour ends. */
-  async watch(): Promise<void> {
+  watch(): void {
     const { scope, exchange } = this.#context;
-    const { clock, signal, random, id } = scope;
     scope.onSystem("join", () => this.#noteChange());
-    const timers = sharedTimers(clock);
-    const isCalm = (): boolean => clock.now() - this.#changedAt > UNREST;
-    while (!signal.aborted) {
-      if (isCalm()) await this.#sleep.take(timers, CALM_COMPARE, signal);
-      if (!isCalm()) await pause(timers, COMPARE, signal);
-      const others = (this.current?.hosts ?? []).map(nodeOf)
-        .filter((node) => node !== id);
-      const node = others[Math.floor(random() * others.length)];
-      if (node === undefined || signal.aborted) continue;
+    keepComparing({ scope, exchange, table: this });
+    this.#compareOften();
+  }
+
+  /** Returns the other host that a random number below 1 selects. Asks the only voter if no such host is left. */
+  partner(random: number): string | undefined {
+    const { scope } = this.#context;
+    const others = (this.current?.hosts ?? []).map(nodeOf)
+      .filter((node) => node !== scope.id).sort();
+    if (others.length === 0) return undefined;
+    // A single server may be back with another id, and knows no callers.
+    const isRenamed = this.voters.length === 1 && this.hasVoters &&
+      this.voters[0] !== scope.id && others.every((one) => isAway(scope, one));
+    if (isRenamed) this.#readOnce();
+    return others[Math.floor(random * others.length)];
+  }
+
+  async #compareOften(): Promise<void> {
+    const { scope: { clock, signal, random }, exchange } = this.#context;
+    this.#state = "restless";
+    while (clock.now() - this.#changedAt <= UNREST) {
+      await pause(sharedTimers(clock), COMPARE, signal);
+      if (signal.aborted) return;
+      const node = this.partner(random());
+      if (node === undefined) continue;
       exchange.tell(node, NUMBER, (to) => writeTableNumber(to, this.number));
-      // A single server may be back with another id, and knows no callers.
-      const isRenamed = this.voters.length === 1 && this.hasVoters &&
-        this.voters[0] !== id && others.every((one) => isAway(scope, one));
-      if (isRenamed) this.#readOnce();
     }
+    this.#state = "calm";
   }
 
   /** Reads the table on which the nodes have agreed. Resolves to `null` if that is not possible now. */
@@ -172,7 +183,7 @@ export class SharedTable {
 
   #noteChange(): void {
     this.#changedAt = this.#context.scope.clock.now();
-    this.#sleep.wake();
+    if (this.#state === "calm") this.#compareOften();
   }
 
   #readOnce(): void {

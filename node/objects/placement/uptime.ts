@@ -45,7 +45,12 @@ export interface UptimeContext {
 
 type Liveness = Pick<
   Placement,
-  "isAlive" | "runsApart" | "isCutOff" | "hostsOf" | "followsCleanExit"
+  | "isAlive"
+  | "runsApart"
+  | "isCutOff"
+  | "hostsOf"
+  | "followsCleanExit"
+  | "isShared"
 >;
 
 /** Returns a record after a time without an outage. */
@@ -71,6 +76,8 @@ export class Uptime implements Grace {
   #followsCleanExit: boolean;
   /** Time of the last check on the monotonic clock, in ms. */
   #checkedAt = 0;
+  /** The partitions of the last check, and one of them for each owner. */
+  #samples: Record<"of" | "entries", ObjectTable["partitions"]> | null = null;
   #renewal: Promise<unknown> | null = null;
 
   constructor(context: UptimeContext, placement: Liveness) {
@@ -184,14 +191,27 @@ export class Uptime implements Grace {
     const placement = this.#placement;
     if (freeze || placement.isCutOff?.()) return false;
     for (const { quorum } of this.#context.owned.values()) {
+      if (placement.isShared && quorum.isOpen && quorum.failing.size === 0) {
+        continue;
+      }
       const works = (host: string): boolean =>
         quorum.isAlive(host) && !quorum.failing.has(host);
       if (!quorum.isOpen || !quorum.majority(works)) return false;
     }
     const runs = (host: string): boolean =>
       placement.isAlive(host) || placement.runsApart(host);
-    return partitions.every((entry) =>
+    return this.#distinct(partitions).every((entry) =>
       runs(entry.owner) && majorityHas(placement.hostsOf(entry).copies, runs)
     );
+  }
+
+  /** Returns partitions that stand for all. With a shared storage, they differ only in their owners. */
+  #distinct(of: ObjectTable["partitions"]): ObjectTable["partitions"] {
+    if (!this.#placement.isShared) return of;
+    if (this.#samples?.of !== of) {
+      const byOwner = new Map(of.map((entry) => [entry.owner, entry]));
+      this.#samples = { of, entries: [...byOwner.values()] };
+    }
+    return this.#samples.entries;
   }
 }

@@ -89,15 +89,15 @@ async function idleCosts(features: number): Promise<Costs> {
   return { ...servers };
 }
 
-Deno.test("idle features share their timers, and their questions for lost events", async () => {
+Deno.test("idle features share their timers, and their comparisons of tables", async () => {
   const [few, many] = [await idleCosts(4), await idleCosts(24)];
   assertLess(many.timers, 1.2 * few.timers);
-  // In 20 s, each server compares each table twice, and asks and answers ten times.
-  assertEquals(many.messages, 2 * (2 * 24 + 2 * 10));
+  // In 20 s, each server compares its tables twice.
+  assertEquals(many.messages, 2 * 2);
   assertEquals(many.statements, 0);
 });
 
-Deno.test("a watcher finds that it lacks the last event, whichever feature asks for the others", async () => {
+Deno.test("a watcher finds that it lacks the last event, in each feature", async () => {
   await using world = virtualWorld();
   const { clock } = world;
   const servers = new Servers(world, 3, 1);

@@ -38,8 +38,8 @@ const FAULTS: Readonly<Record<string, Mutation & { seed: number }>> = {
   "an owner whose leases last while its machine sleeps": {
     seed: 157,
     file: "parts.ts",
-    code: "Clock(scope),",
-    fault: "Clock({ clock: scope.clock, wallClock: () => scope.clock.now() }),",
+    code: "pulseOf(scope).leaseClock",
+    fault: "scope.clock",
   },
   "a host that forgets its promise when it restarts": {
     seed: 8,
@@ -61,7 +61,7 @@ const FAULTS: Readonly<Record<string, Mutation & { seed: number }>> = {
   },
   "a watcher that does not find out that it lacks the last event": {
     seed: 2,
-    file: "watches.ts",
+    file: "event_counts.ts",
     code: "CHECK = 2_000",
     fault: "CHECK = 2_000_000",
   },

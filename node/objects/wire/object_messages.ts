@@ -49,6 +49,11 @@ export const LABEL_ENTRIES = 47;
 export const LABEL_ROW = 48;
 /** Asks the gateway of a node for events that a client has missed. Question and answer are text: see `devts/gateway`. */
 export const RESUME = 50;
+/** An owner's count of the events, or of the pages, that it has sent to a node. The empty answer confirms it. */
+export const SENT = 51;
+export const SENT_PAGES = 52;
+/** The names of several features, each followed by the number of its table. */
+export const NUMBERS = 53;
 
 /**
  * The kinds that a node takes from guests, and those that it sends them. Guests call and watch. They never
@@ -76,6 +81,8 @@ export const TO_GUESTS: ReadonlySet<number> = new Set([
   TABLE,
   EVENT,
   PAGE,
+  SENT,
+  SENT_PAGES,
   MISSED,
   RESUME,
 ]);

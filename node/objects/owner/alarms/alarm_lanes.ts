@@ -46,6 +46,8 @@ export class AlarmLanes {
   readonly expiry: Expiry | undefined;
   /** The partitions of this node. Its `Alarms` set them. */
   owned: ReadonlyMap<number, OwnedPartition> = new Map();
+  /** Is called when this node has got a partition. */
+  onOpened: () => void = () => {};
 
   /** `maxBytes` is the length of the keys whose alarms run on one node. */
   constructor(

@@ -10,7 +10,7 @@ import { pause } from "@devts/routing/clock";
 import TinyQueue from "tinyqueue";
 import { backoff } from "@devts/routing/internal";
 import type { Scope } from "../../../behaviours/scope.ts";
-import { sharedTimers } from "../../../common/shared_timers.ts";
+import { type Pulse, pulseOf } from "../../../common/pulse.ts";
 import { followInTests, isUnderTestClock } from "../../../common/timed_work.ts";
 import { OutageError } from "../../replication/quorum.ts";
 import type { ExchangeEvents } from "../../peers/exchange.ts";
@@ -21,7 +21,7 @@ import type { OwnedPartition } from "../partition.ts";
 
 /** Time within which alarms are in memory, in ms. The next ones are read after half of it. */
 const AHEAD = 600_000;
-/** Longest timer, in ms. Timers do not follow a jump of the time of day, as after a suspend. */
+/** Longest timer, in ms. Timers do not follow a jump of the time of day, as after a suspend. The pulse does. */
 const MAX_DELAY = 10_000;
 /** Longest pause before a failed alarm is retried, in ms. */
 const MAX_PAUSE = 60_000;
@@ -57,6 +57,7 @@ function byDue(a: PendingAlarm, b: PendingAlarm): number {
 /** Calls `onAlarm` of objects when their alarms are due. */
 export class Alarms {
   readonly #scope: Scope<ExchangeEvents>;
+  readonly #pulse: Pulse;
   readonly #owned: ReadonlyMap<number, OwnedPartition>;
   readonly #lanes: AlarmLanes | undefined;
   /** The alarms of each partition by key. */
@@ -90,6 +91,7 @@ export class Alarms {
   ) {
     this.#capacity = this.#maxLength = capacity;
     this.#scope = scope;
+    this.#pulse = pulseOf(scope);
     this.#owned = owned;
     this.#lanes = lanes;
     if (lanes) lanes.owned = owned;
@@ -103,11 +105,11 @@ export class Alarms {
 
   /** Reads the next alarms of all partitions whenever the time of day has moved far enough, until the feature closes. */
   async run(): Promise<void> {
-    const { clock, wallClock, signal } = this.#scope;
+    const { wallClock, signal } = this.#scope;
     // Alarms that were set at this time of day or later are in memory if they are due within `AHEAD` of it.
     let earliest = wallClock();
     while (!signal.aborted) {
-      await pause(sharedTimers(clock), MAX_DELAY, signal);
+      await pause(this.#pulse, earliest + AHEAD / 2 - wallClock(), signal);
       earliest = Math.min(earliest, wallClock());
       if (wallClock() - earliest < AHEAD / 2) continue;
       earliest = wallClock();
@@ -306,10 +308,12 @@ export class Alarms {
     this.#cancelWait = null;
     const next = Math.min(this.#queue.peek()?.due ?? Infinity, this.#cutoff);
     if (next === Infinity || !this.#mayFire) return;
-    const delay = Math.min(Math.max(0, next - wallClock()), MAX_DELAY);
+    const delay = Math.max(0, next - wallClock());
     if (delay > 0 || !this.#lanes) {
-      const timers = delay === MAX_DELAY ? sharedTimers(clock) : clock;
-      this.#cancelWait = timers.after(delay, () => this.#fireDue());
+      const fire = (): void => this.#fireDue();
+      this.#cancelWait = delay > MAX_DELAY
+        ? this.#pulse.after(delay - MAX_DELAY, fire)
+        : clock.after(delay, fire);
     } else if (!this.#isSoon) {
       this.#isSoon = true;
       clock.soon(() => {

@@ -8,7 +8,7 @@
 import { pause } from "@devts/routing/clock";
 import type { Scope } from "../../../behaviours/scope.ts";
 import { inParallel } from "../../../common/in_parallel.ts";
-import { sharedTimers } from "../../../common/shared_timers.ts";
+import { pulseOf } from "../../../common/pulse.ts";
 import { MovedError, OutageError } from "../../replication/quorum.ts";
 import type { KeysWithResults } from "../../wire/replica.ts";
 
@@ -16,8 +16,8 @@ import type { KeysWithResults } from "../../wire/replica.ts";
 const FIRST = 60_000;
 /** Time between two sweeps, in ms. */
 const INTERVAL = 300_000;
-/** Longest timer, in ms. Timers do not follow a jump of the time of day. */
-const CHECK = 5_000;
+/** Shortest pause between two rounds of sweeps, in ms. */
+const MIN_PAUSE = 4_000;
 /** Pause after each page of a scan, which leaves the storage to the calls, in ms. */
 const PAGE_PAUSE = 100;
 /** Number of partitions that are swept at the same time, and of keys in each. */
@@ -57,9 +57,10 @@ export class ResultSweep {
     this.#dueAt = context.wallClock() + FIRST;
   }
 
-  /** Returns true if it is time for a sweep, or if the time of day was set back. */
-  isDue(timeOfDay: number): boolean {
-    return timeOfDay >= this.#dueAt || this.#dueAt - timeOfDay > INTERVAL;
+  /** Returns the time until the next sweep, in ms. That is 0 if the time of day was set back. */
+  dueIn(timeOfDay: number): number {
+    const time = this.#dueAt - timeOfDay;
+    return time > INTERVAL ? 0 : Math.max(0, time);
   }
 
   /** Notes that a key has left memory, and when its first result expires. That is `Infinity` if it has none. */
@@ -117,12 +118,19 @@ export async function sweepResults(
   scope: SweepContext & Pick<Scope, "fault">,
   owned: ReadonlyMap<number, { readonly sweep: ResultSweep }>,
 ): Promise<void> {
-  const { clock, signal, wallClock } = scope;
+  const { signal, wallClock } = scope;
+  const pulse = pulseOf(scope);
   for (;;) {
-    await pause(sharedTimers(clock), CHECK, signal);
+    const start = wallClock();
+    // A partition that this node gets meanwhile is not due before `FIRST`.
+    const time = owned.values().reduce(
+      (least, { sweep }) => Math.min(least, sweep.dueIn(start)),
+      FIRST,
+    );
+    await pause(pulse, Math.max(time, MIN_PAUSE), signal);
     if (signal.aborted) return;
     const now = wallClock();
-    const due = owned.values().filter(({ sweep }) => sweep.isDue(now));
+    const due = owned.values().filter(({ sweep }) => sweep.dueIn(now) === 0);
     await inParallel(
       due,
       PARTITIONS,
