@@ -95,7 +95,11 @@ export function postgresReplica(partitions: Partitions): DatabaseReplica {
       const { results: [result], refusalOf } = await partitions.send({
         op: "select",
         items: [item],
-        more: () => ({ key: escape(key), ...withEscapedNames(selection) }),
+        more: () => ({
+          key: escape(key),
+          ...withEscapedNames(selection),
+          knowsPacks: true,
+        }),
         shape: SELECTED,
         isLarge: true,
       });

@@ -99,6 +99,60 @@ CREATE VIEW devts.jobs AS
          OFFSET 0) stored
   WHERE ((keys.key = 'queue'::text) AND (keys.feature ~~ '%/jobs'::text) AND (rows.slot >= 'djob/'::text) AND (rows.slot < 'djob0'::text))
 UNION ALL
+ SELECT split_part(keys.feature, '/'::text, 1) AS cluster,
+    "left"(substr(keys.feature, (strpos(keys.feature, '/'::text) + 1)), '-5'::integer) AS queue,
+    substr(COALESCE(stored.long_name, stored.slot), 6) AS id,
+        CASE
+            WHEN ((keys.id, substr(COALESCE(stored.long_name, stored.slot), 6)) IN ( SELECT keys_1.id,
+                (held.value #>> '{}'::text[])
+               FROM (devts.keys keys_1
+                 JOIN devts.rows ON ((rows.id = keys_1.id))),
+                LATERAL jsonb_array_elements(
+                    CASE
+                        WHEN starts_with(rows.slot, 'dworker/'::text) THEN devts.decoded(rows.value)
+                        ELSE NULL::jsonb
+                    END) held(value)
+              WHERE ((keys_1.key = 'queue'::text) AND (keys_1.feature ~~ '%/jobs'::text) AND (rows.slot >= 'dworker/'::text) AND (rows.slot < 'dworker0'::text) AND (jsonb_typeof(held.value) = 'string'::text)))) THEN 'running'::text
+            WHEN (((stored.job ->> 'state'::text) = 'failed'::text) AND ((stored.job ->> 'error'::text) = 'It was cancelled'::text)) THEN 'cancelled'::text
+            ELSE (stored.job ->> 'state'::text)
+        END AS state,
+    devts.decoded(decode((stored.job ->> 'data'::text), 'base64'::text)) AS data,
+    devts.decoded(decode((stored.job ->> 'result'::text), 'base64'::text)) AS result,
+    NULLIF((stored.job ->> 'error'::text), ''::text) AS error,
+    ((stored.job -> 'attempts'::text))::integer AS attempts,
+    NULLIF((stored.job ->> 'key'::text), ''::text) AS key,
+    to_timestamp((((stored.job -> 'added'::text))::double precision / (1000)::double precision)) AS added,
+    to_timestamp((NULLIF(((stored.job -> 'due'::text))::double precision, (0)::double precision) / (1000)::double precision)) AS due,
+    to_timestamp((NULLIF(((stored.job -> 'ended'::text))::double precision, (0)::double precision) / (1000)::double precision)) AS ended
+   FROM (devts.keys
+     JOIN LATERAL ( SELECT one.job_slot AS slot,
+            NULL::text AS long_name,
+            (one.shared || jsonb_build_object(
+                CASE
+                    WHEN one.is_done THEN 'result'::text
+                    ELSE 'data'::text
+                END, encode(one.payload, 'base64'::text))) AS job
+           FROM devts.rows pack,
+            LATERAL ( SELECT (('djob/'::text || substr(pack.slot, 9)) || convert_from(substr(runs.halves, ((18 * i.i) + 1), 18), 'UTF8'::name)) AS job_slot,
+                    runs.template,
+                    runs.shared,
+                    runs.is_done,
+                    (runs.first_number + i.i) AS number,
+                    substr(runs.payloads, (((get_byte(runs.offsets, (2 * i.i)) * 256) + get_byte(runs.offsets, ((2 * i.i) + 1))) + 1), (((get_byte(runs.offsets, (2 * (i.i + 1))) * 256) + get_byte(runs.offsets, ((2 * (i.i + 1)) + 1))) - ((get_byte(runs.offsets, (2 * i.i)) * 256) + get_byte(runs.offsets, ((2 * i.i) + 1))))) AS payload
+                   FROM ( SELECT decode((run.value ->> 0), 'base64'::text) AS template,
+                            devts.decoded(decode((run.value ->> 0), 'base64'::text)) AS shared,
+                            ((run.value -> 1))::boolean AS is_done,
+                            ((run.value -> 2))::bigint AS first_number,
+                            convert_to((run.value ->> 3), 'UTF8'::name) AS halves,
+                            decode((run.value ->> 4), 'base64'::text) AS offsets,
+                            decode((run.value ->> 5), 'base64'::text) AS payloads
+                           FROM jsonb_array_elements(devts.decoded((pack.value || '\x'::bytea))) run(value)
+                         OFFSET 0) runs,
+                    LATERAL generate_series(0, ((length(runs.halves) / 18) - 1)) i(i)) one
+          WHERE ((pack.id = keys.id) AND (keys.feature ~~ '%/%/jobs'::text) AND (pack.slot >= 'dpacked/'::text) AND (pack.slot < 'dpacked0'::text))
+         OFFSET 0) stored ON (true))
+  WHERE ((keys.key = 'queue'::text) AND (keys.feature ~~ '%/jobs'::text) AND (stored.slot >= 'djob/'::text) AND (stored.slot < 'djob0'::text))
+UNION ALL
  SELECT outbox.cluster,
     outbox.queue,
     outbox.id,
@@ -707,7 +761,7 @@ begin
     when 'take_outbox' then return take_outbox(a);
     when 'count_outbox' then return count_outbox(a);
     when 'list_features' then return list_features(a);
-    when 'select' then return select_rows(a);
+    when 'select' then return case when a ? 'knowsPacks' then select_rows(a) else select_unpacked(a) end;
     when 'count_alarms' then return count_alarms(a);
     when 'relay' then return case when a ? 'exits' then relay_with_exits(a) else relay(a) end;
     when 'beat_with_inbox' then return case when a ? 'runs' then case when a ? 'marked' then json_build_object('mark', read_mark(), 'result', beat_with_runs(a)) else beat_with_runs(a) end else beat_with_inbox(a) end;
@@ -910,6 +964,35 @@ begin
   return change_mark('null');
 end $_$;
 
+CREATE FUNCTION devts.dissolve_packs(_id uuid) RETURNS void
+    LANGUAGE plpgsql
+    SET enable_sort TO 'off'
+    SET enable_bitmapscan TO 'off'
+    AS $$
+declare
+  _pack rows; _growth bigint = 0;
+  -- Without this row, the next owner deletes all indexes.
+  _is_long boolean = exists (select from rows where id = _id and slot = 'dcold');
+begin
+  for _pack in select * from rows where id = _id and slot >= 'dpacked/' and slot < 'dpacked0' order by slot limit 100 loop
+    -- The row of a run has the name of that of its last job.
+    with deleted as (
+      delete from rows where id = _id and slot = any (_pack.slot || array(
+        select case when (run->1)::boolean then 'dx/done/8/' else 'dx/turn/8/' end
+          || lpad(to_hex((run->2)::bigint + length(run->>3) / 18 - 1), 12, '0')
+        from jsonb_array_elements((unpack(_pack.value || '', 0)).j) run))
+      returning length(slot) + length(value) as size)
+    select _growth - sum(size) into _growth from deleted;
+    with job as (select * from rows_in_pack(_pack)),
+    added as (
+      insert into rows select _id, slot, null, value from job
+      union all select _id, index_slot, null, decode('d924', 'hex') || convert_to(substr(slot, 6), 'UTF8') from job where _is_long
+      returning length(slot) + length(value) as size)
+    select _growth + sum(size) into _growth from added;
+  end loop;
+  update keys set size = size + _growth where id = _id;
+end $$;
+
 CREATE FUNCTION devts.effect(args text) RETURNS text
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'devts', 'pg_temp'
@@ -1025,6 +1108,11 @@ declare _prefix text = a->>'prefix'; _after text = slot_of(a->>'after'); _id uui
 begin
   for i in 0..jsonb_array_length(a->'keys') - 1 loop
     _id = key_id(a->>'feature', a->'keys'->>i);
+    -- A queue is the only key of its feature.
+    if _prefix = 'djob/' and has_packs(a->>'feature', a->'keys'->>i) then
+      return (select coalesce(json_agg(json_build_array(i, name, encode(bytes, 'base64')) order by place collate "C"), '[]')
+        from unpacked_rows(_id, greatest(_after collate "C", _prefix), _room) where starts_with(place, _prefix));
+    end if;
     for _row in select * from rows where id = _id and slot >= _prefix and slot > _after and slot < _prefix || chr(1114111) order by slot loop
       _rows = array_append(_rows, json_build_array(i, coalesce(_row.long_name, _row.slot), encode(_row.value, 'base64')));
       _room = _room - 1000 - length(_row.value);
@@ -1091,6 +1179,7 @@ CREATE FUNCTION devts.find_job(cluster text, queue text, id text) RETURNS SETOF 
 declare
   _key uuid = key_id(replace(replace(cluster, '%', '%25'), '/', '%2F') || '/' || queue || '/jobs', 'queue');
   _slot text = slot_of('djob/' || replace(id, chr(1), chr(1) || chr(3))); _bytes bytea = convert_to(id, 'UTF8');
+  _pack text = 'dpacked/' || left(id, 18);
 begin
   return query
   select split_part(feature, '/', 1) as cluster, left(substr(feature, strpos(feature, '/') + 1), -5) as queue,
@@ -1105,6 +1194,32 @@ begin
     to_timestamp((job->'added')::float8 / 1000) as added, to_timestamp(nullif((job->'due')::float8, 0) / 1000) as due,
     to_timestamp(nullif((job->'ended')::float8, 0) / 1000) as ended
   from keys join rows on rows.id = keys.id, lateral (select decoded(value) as job offset 0) stored
+  where keys.id = _key and slot = _slot
+  union all
+  select split_part(feature, '/', 1) as cluster, left(substr(feature, strpos(feature, '/') + 1), -5) as queue,
+    substr(coalesce(long_name, slot), 6) as id,
+    case when (keys.id, substr(coalesce(long_name, slot), 6)) in (
+        select keys.id, held #>> '{}' from keys join rows on rows.id = keys.id,
+          jsonb_array_elements(case when starts_with(slot, 'dworker/') then decoded(rows.value) end) held
+        where keys.id = _key and position(_bytes in rows.value) > 0 and slot >= 'dworker/' and slot < 'dworker0' and jsonb_typeof(held) = 'string') then 'running'
+      when job->>'state' = 'failed' and job->>'error' = 'It was cancelled' then 'cancelled' else job->>'state' end as state,
+    decoded(decode(job->>'data', 'base64')) as data, decoded(decode(job->>'result', 'base64')) as result,
+    nullif(job->>'error', '') as error, (job->'attempts')::int as attempts, nullif(job->>'key', '') as key,
+    to_timestamp((job->'added')::float8 / 1000) as added, to_timestamp(nullif((job->'due')::float8, 0) / 1000) as due,
+    to_timestamp(nullif((job->'ended')::float8, 0) / 1000) as ended
+  from keys join lateral (
+    select job_slot as slot, null::text as long_name,
+      shared || jsonb_build_object(case when is_done then 'result' else 'data' end, encode(payload, 'base64')) as job
+    from rows pack, lateral (
+    select 'djob/' || substr(pack.slot, 9) || convert_from(substr(halves, 18 * i + 1, 18), 'UTF8') as job_slot, template, shared,
+      is_done, first_number + i as number, substr(payloads, (get_byte(offsets, 2 * i) * 256 + get_byte(offsets, 2 * i + 1)) + 1, (get_byte(offsets, 2 * (i + 1)) * 256 + get_byte(offsets, 2 * (i + 1) + 1)) - (get_byte(offsets, 2 * i) * 256 + get_byte(offsets, 2 * i + 1))) as payload
+    from (
+        select decode(run->>0, 'base64') as template, decoded(decode(run->>0, 'base64')) as shared, (run->1)::boolean as is_done,
+          (run->2)::bigint as first_number, convert_to(run->>3, 'UTF8') as halves, decode(run->>4, 'base64') as offsets,
+          decode(run->>5, 'base64') as payloads
+        from jsonb_array_elements(decoded(pack.value || '')) run offset 0) runs,
+      generate_series(0, length(halves) / 18 - 1) i) one
+    where pack.id = keys.id and feature like '%/%/jobs' and slot = _pack offset 0) stored on true
   where keys.id = _key and slot = _slot
   union all
   select outbox.cluster, outbox.queue, outbox.id, case when error is null then 'outbox' else 'refused' end,
@@ -1201,6 +1316,17 @@ begin
   return json_build_array(fences_of(a), (
     select json_agg((select true from keys where id = key_id(_feature, item.key)) is null order by i)
     from jsonb_to_recordset(a->'items') item (i int, key text)));
+end $$;
+
+CREATE FUNCTION devts.has_packs(_feature text, _key text) RETURNS boolean
+    LANGUAGE plpgsql
+    SET enable_bitmapscan TO 'off'
+    AS $$
+declare _id uuid;
+begin
+  if _key <> 'queue' or _feature not like '%/%/jobs' then return false; end if;
+  _id = key_id(_feature, _key);
+  return exists (select from rows where id = _id and slot >= 'dpacked/' and slot < 'dpacked0');
 end $$;
 
 CREATE FUNCTION devts.heartbeat(a jsonb) RETURNS json
@@ -1856,6 +1982,31 @@ begin
   return _count;
 end $_$;
 
+CREATE FUNCTION devts.rows_in_pack(pack devts.rows) RETURNS TABLE(slot text, value bytea, index_slot text)
+    LANGUAGE plpgsql STABLE
+    AS $$ begin
+  return query select job_slot collate "default",
+    substr(template, 1, length(template) - 9)
+      || case when length(payload) < 256 then decode('c4', 'hex') || substr(int4send(length(payload)), 4)
+        else decode('c5', 'hex') || substr(int4send(length(payload)), 3) end
+      || payload || substr(template, length(template) - 7, 7)
+      || case when number < 128 then substr(int8send(number), 8)
+        when number < 256 then decode('cc', 'hex') || substr(int8send(number), 8)
+        when number < 65536 then decode('cd', 'hex') || substr(int8send(number), 7)
+        when number < 4294967296 then decode('ce', 'hex') || substr(int8send(number), 5)
+        else decode('cb', 'hex') || float8send(number) end,
+    case when is_done then 'dx/done/8/' else 'dx/turn/8/' end || lpad(to_hex(number), 12, '0')
+  from (
+    select 'djob/' || substr(pack.slot, 9) || convert_from(substr(halves, 18 * i + 1, 18), 'UTF8') as job_slot, template, shared,
+      is_done, first_number + i as number, substr(payloads, (get_byte(offsets, 2 * i) * 256 + get_byte(offsets, 2 * i + 1)) + 1, (get_byte(offsets, 2 * (i + 1)) * 256 + get_byte(offsets, 2 * (i + 1) + 1)) - (get_byte(offsets, 2 * i) * 256 + get_byte(offsets, 2 * i + 1))) as payload
+    from (
+        select decode(run->>0, 'base64') as template, decoded(decode(run->>0, 'base64')) as shared, (run->1)::boolean as is_done,
+          (run->2)::bigint as first_number, convert_to(run->>3, 'UTF8') as halves, decode(run->>4, 'base64') as offsets,
+          decode(run->>5, 'base64') as payloads
+        from jsonb_array_elements((unpack(pack.value || '', 0)).j) run offset 0) runs,
+      generate_series(0, length(halves) / 18 - 1) i) one;
+end $$;
+
 CREATE FUNCTION devts.schema_versions() RETURNS json
     LANGUAGE plpgsql
     AS $$ begin
@@ -1941,6 +2092,30 @@ begin
   -- The fences are read last, so they show any later owner whose rows were read.
   return json_build_array(fences_of(a), json_build_array(json_build_array(coalesce(_rows, '[]'),
     case when _limit is null then _count = jsonb_array_length(a->'names') else _count < _limit and coalesce(_size, 0) < _max end)));
+end $$;
+
+CREATE FUNCTION devts.select_unpacked(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    AS $$
+declare _feature text = a->>'feature'; _key text = a->>'key'; _part int = a->'items'->0->'part';
+begin
+  if not has_packs(_feature, _key) then return select_rows(a); end if;
+  if not a ? 'holder' then
+    -- A snapshot names only rows that are no jobs, and reads all others in order.
+    if a ? 'names' then return select_rows(a); end if;
+    return (select json_build_array('[]'::json, json_build_array(json_build_array(
+        coalesce(json_agg(json_build_array(name, encode(bytes, 'base64')) order by place collate "C"), '[]'), count(*) = 0)))
+      from unpacked_rows(key_id(_feature, _key), slot_of(a->>'after'), (a->>'maxBytes')::bigint));
+  end if;
+  -- An owner selects a row before it loads a queue, and asks again while it gets no result.
+  perform from fences where feature = _feature and part = _part and epoch = (a->'items'->0->'epoch')::bigint
+    and holder = a->>'holder' for no key update;
+  if found then
+    perform dissolve_packs(key_id(_feature, _key));
+    -- It has read the size of the key, and perhaps its rows. So its epoch ends, and it reads them again.
+    if not has_packs(_feature, _key) then update fences set holder = '' where feature = _feature and part = _part; end if;
+  end if;
+  return json_build_array(fences_of(a), '[]'::json);
 end $$;
 
 CREATE FUNCTION devts.shortcut(op text, stamp text, VARIADIC args text[]) RETURNS text
@@ -2178,6 +2353,29 @@ begin
   end if;
 end $$;
 
+CREATE FUNCTION devts.unpacked_rows(_id uuid, _after text, _max bigint) RETURNS TABLE(place text, name text, bytes bytea)
+    LANGUAGE plpgsql
+    SET enable_sort TO 'off'
+    SET enable_bitmapscan TO 'off'
+    AS $$
+declare
+  _from text = case when starts_with(_after, 'djob/') then 'dpacked/' || substr(_after, 6, 18)
+    when _after collate "C" < 'djob/' then 'dpacked/' else 'dpacked0' end;
+  _packs rows[] = array(select rows from rows where id = _id and slot >= _from and slot < 'dpacked0' order by slot limit 12);
+  -- The jobs of further packs follow this name.
+  _end text = coalesce('djob/' || substr((_packs[12]).slot, 9) || '~', '~');
+begin
+  return query select slot collate "default", coalesce(long_name, slot) collate "default", value from (
+      select *, sum(octet_length(value)) over (order by slot rows unbounded preceding) - octet_length(value) as before from (
+        (select slot, long_name, value from rows where id = _id and slot > _after and slot < least(_end collate "C", 'dpacked/')
+          order by slot limit 2000)
+        union all (select slot, long_name, value from rows where id = _id and slot > _after and slot >= 'dpacked0' and slot < _end
+          order by slot limit 2000)
+        union all select one.slot, null, one.value from unnest(_packs) pack, rows_in_pack(pack) one where one.slot collate "C" > _after
+        order by slot limit 2000) next) sized
+    where before < _max;
+end $$;
+
 CREATE FUNCTION devts.use_labels() RETURNS json
     LANGUAGE plpgsql
     SET lock_timeout TO '2000'
@@ -2340,6 +2538,7 @@ REVOKE ALL ON FUNCTION devts.count_effects(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.count_outbox(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.count_waiting(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.detach_feature(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.dissolve_packs(_id uuid) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.effect(args text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.feature_keys(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.feature_names(a jsonb) FROM PUBLIC;
@@ -2353,6 +2552,7 @@ REVOKE ALL ON FUNCTION devts.find_job(cluster text, queue text, id text) FROM PU
 REVOKE ALL ON FUNCTION devts.find_labels(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.find_results(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.forget(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.has_packs(_feature text, _key text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.heartbeat(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.held(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.index_labels() FROM PUBLIC;
@@ -2396,10 +2596,12 @@ REVOKE ALL ON FUNCTION devts.remove_inbox(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.renew_inbox(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.replace_jobs() FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.retry_refused(cluster text, name text, id text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.rows_in_pack(pack devts.rows) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.schema_versions() FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.seal(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.seal_keeping_results(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.select_rows(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.select_unpacked(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.shortcut(op text, stamp text, VARIADIC args text[]) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.slot_of(name text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.snapshot_keys(a jsonb) FROM PUBLIC;
@@ -2412,6 +2614,7 @@ REVOKE ALL ON FUNCTION devts.take_jobs(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.take_outbox(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.unlist_result() FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.unpack(b bytea, INOUT at integer, OUT j jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.unpacked_rows(_id uuid, _after text, _max bigint) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.use_labels() FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.void_before(_number bigint, _features jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.whole_page(a jsonb) FROM PUBLIC;

@@ -34,6 +34,7 @@ import { OLD_SNAPSHOTS } from "./migrations/006_snapshots.ts";
 import { LABELS } from "./migrations/006_labels.ts";
 import { FEATURES } from "./migrations/006_features.ts";
 import { INSERTS } from "./migrations/006_inserts.ts";
+import { PACKS } from "./migrations/006_packs.ts";
 import { KEY_PAGES } from "./migrations/006_pages.ts";
 import { SHORTCUT_FUNCTION, SHORTCUTS } from "./migrations/006_shortcuts.ts";
 import { migrationOf, type Part } from "./migrations/part.ts";
@@ -70,6 +71,7 @@ const SIXTH: readonly Part[] = [
   ALARMS,
   FEATURES,
   GROUPS,
+  PACKS,
   INSERTS,
   KEY_PAGES,
 ];

@@ -13,6 +13,7 @@ import type { Heartbeats } from "../../work/workers/heartbeats.ts";
 import { originOf } from "../identity.ts";
 import type { Demand, QueueEvent, Task } from "../messages.ts";
 import type { QueueRules } from "../options.ts";
+import { payloadOf } from "./packs/format.ts";
 import { RateWindow } from "./rate.ts";
 import {
   type JobRow,
@@ -252,13 +253,16 @@ export class Dispatcher {
         if (entry?.isSuspect && this.#hasSuspect(worker, now)) {
           return ready.withoutSuspects(fill);
         }
-        const job = entry && this.#jobs.get(entry.id);
-        if (!job?.data || !entry) return;
+        if (!entry) return;
+        const packed = entry.pack?.jobs.get(entry.id);
+        const job = packed?.template.row ?? this.#jobs.get(entry.id);
+        const data = packed ? payloadOf(packed) : job?.data;
+        if (!job || !data) return;
         if ((size -= entry.size) < 0 && tasks.length > 0) return;
         this.#jobs.assign(entry, worker, now);
-        entry.row = job;
+        if (!packed) entry.row = job;
         this.#jobs.keys.countStart(entry.key, now);
-        tasks.push(taskOf(entry.id, job, job.data));
+        tasks.push(taskOf(entry.id, job, data));
       }
     };
     fill();
@@ -281,6 +285,6 @@ function taskOf(id: string, job: JobRow, data: Uint8Array): Task {
     maxAttempts: job.maxAttempts,
     runTimeout: job.runTimeout,
     trace: job.trace,
-    ...job.awaitsVerdict && { isAwaited: true },
+    isAwaited: job.awaitsVerdict,
   };
 }

@@ -3,6 +3,7 @@ import type { Codec } from "@devts/protocol";
 import { SUSPECT } from "../../work/attempts/losses.ts";
 import { CANCELLED, handlingOf, type JobRow } from "../rows.ts";
 import type { JobStatus } from "../types.ts";
+import type { PackedJob } from "./packs/format.ts";
 
 /** The statuses of jobs that have finished. */
 export type Finished = "done" | "failed" | "cancelled";
@@ -17,10 +18,14 @@ export type Place = "ready" | "blocked" | "delayed" | Finished;
 export type JobBytes = Record<"open" | Finished, number>;
 
 /** A job in the orders of a queue. Each change of the job makes a new entry. */
-export interface Entry
-  extends
-    Pick<JobRow, "number" | "priority" | "key" | "due" | "added" | "ended"> {
+export class Entry {
   readonly id: string;
+  readonly number: number;
+  readonly priority: number;
+  readonly key: string;
+  readonly due: number;
+  readonly added: number;
+  readonly ended: number;
   /** The position at which the job was added. A job that failed before 0.5.0 has that of its end. */
   readonly first: number;
   /** Upper bound for the size of the row with its name, in bytes. */
@@ -34,16 +39,56 @@ export interface Entry
   /** Its group, or else its key. */
   readonly group: string;
   /** The tenant in whose turns an open job starts; `null` without `fair`, and until a rebuild has reached the job. */
-  tenant: string | null;
+  tenant: string | null = null;
   /** `gone` once the job has changed, or has left memory. Orders drop such entries lazily. */
   status: JobStatus | "gone";
   place: Place;
   /** The place according to its stored row. */
   storedPlace: Place;
   /** The size with which the stored indexes count the job, at `storedPlace`; 0 if they lack it. */
-  indexedSize: number;
+  indexedSize = 0;
   /** The row of a running job, so that its end needs no decoding. */
   row: JobRow | undefined;
+  /** The pack that stands for its row, and for the first of its index rows. */
+  pack: Pack | undefined;
+
+  /** The row of the job takes `length` bytes. */
+  constructor(
+    id: string,
+    job: JobRow,
+    length: number,
+    number: number = job.number,
+  ) {
+    const place = placeOf(job);
+    this.id = id;
+    this.number = number;
+    this.first = job.first ?? number;
+    this.priority = job.priority;
+    this.key = job.key;
+    this.due = job.due;
+    this.added = job.added;
+    this.ended = job.ended;
+    this.size = sizeOfRow(id, length);
+    this.isRetry = job.attempts > 0 || job.started !== undefined;
+    // 0.5.0 stores no start at a loss, so such a job would not keep its place in its key.
+    this.isSuspect = job.losses >= SUSPECT && job.started !== undefined;
+    this.isHandled = handlingOf(job) === "handled";
+    this.group = job.group || job.key;
+    this.status = place === "blocked" ? "ready" : place;
+    this.place = this.storedPlace = place;
+  }
+}
+
+/** Jobs that share a row. */
+export interface Pack {
+  readonly name: string;
+  readonly jobs: Map<string, PackedJob>;
+  /** Its stored index rows. */
+  indexRows: ReadonlyMap<string, Uint8Array>;
+  /** Number of the changes of jobs since it was written. */
+  changes: number;
+  /** Number of times that it was written for only a few changes. */
+  smallWrites: number;
 }
 
 /** Returns true if a job has neither started nor finished. */
@@ -53,41 +98,13 @@ export function isWaiting({ status }: Entry): boolean {
 
 /** Returns the entry of a stored job. */
 export function readEntry(codec: Codec, id: string, bytes: Uint8Array): Entry {
-  return entryOf(id, decodeJob(codec, bytes), bytes.length);
+  return new Entry(id, decodeJob(codec, bytes), bytes.length);
 }
 
 /** Returns the row of a job. Its bytes are views of the given ones. */
 export function decodeJob(codec: Codec, bytes: Uint8Array): JobRow {
   // Only a queue writes these rows.
   return codec.decode(bytes) as JobRow;
-}
-
-/** Returns the entry of a job whose row takes `length` bytes. */
-export function entryOf(id: string, job: JobRow, length: number): Entry {
-  const { number, priority, key, due, added, ended } = job;
-  const place = placeOf(job);
-  return {
-    id,
-    number,
-    first: job.first ?? number,
-    priority,
-    key,
-    due,
-    added,
-    ended,
-    size: sizeOfRow(id, length),
-    isRetry: job.attempts > 0 || job.started !== undefined,
-    // 0.5.0 stores no start at a loss, so such a job would not keep its place in its key.
-    isSuspect: job.losses >= SUSPECT && job.started !== undefined,
-    isHandled: handlingOf(job) === "handled",
-    group: job.group || key,
-    tenant: null,
-    status: place === "blocked" ? "ready" : place,
-    place,
-    storedPlace: place,
-    indexedSize: 0,
-    row: undefined,
-  };
 }
 
 /** Returns the size of a job whose row takes `length` bytes: see {@linkcode Entry.size}. */

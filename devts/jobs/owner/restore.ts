@@ -13,6 +13,7 @@ import { RECEIPT } from "../../work/outbox/receipt.ts";
 import {
   ABORTED,
   JOB,
+  PACK,
   PAUSED,
   REPLACED,
   RESTORED,
@@ -34,6 +35,7 @@ export const RESTORE_RULES: RestoreRules = { isEmpty, merge };
 function isEmpty(names: readonly string[]): boolean {
   const all = new Set(names);
   return names.every((name) => {
+    if (name.startsWith(PACK)) return false;
     const schedule = SCHEDULED.exec(name)?.[1];
     return !name.startsWith(JOB) ||
       schedule !== undefined && all.has(SCHEDULE + schedule);

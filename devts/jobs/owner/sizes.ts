@@ -1,4 +1,6 @@
 /** When a queue becomes long, and how much of it stays in memory. Simulations pass tiny sizes. */
+import type { PackSizes } from "../ids.ts";
+import { MAX_PACKED } from "./packs/format.ts";
 
 /** The sizes of a queue. A weight estimates memory in bytes: see {@linkcode JOB_WEIGHT}. */
 export interface Sizes {
@@ -20,6 +22,8 @@ export interface Sizes {
   readonly spare: number;
   /** Number of jobs of a key in memory above which further ones are blocked from the start. */
   readonly crowd: number;
+  /** Numbers of the jobs in a new pack. Without them, each job gets a row. */
+  readonly pack?: PackSizes;
 }
 
 /** Memory of a job or a key besides its row, in bytes. */
@@ -43,4 +47,5 @@ export const SIZES: Sizes = {
   ahead: 6 * MIB,
   spare: 4 * MIB,
   crowd: 64,
+  pack: { least: 16, most: MAX_PACKED },
 };

@@ -6,11 +6,11 @@ import { CLOCK_STEP } from "./clock_steps.ts";
 import {
   atPlace,
   decodeJob,
-  type Entry,
-  entryOf,
+  Entry,
   type Finished,
   isWaiting,
   type JobBytes,
+  type Pack,
 } from "./entry.ts";
 import { JobList } from "./job_list.ts";
 import { Keys, type KeysContext } from "./keys.ts";
@@ -18,6 +18,11 @@ import { Limits } from "./limits.ts";
 import { COMPLETE, KEY, OUTDATED } from "./long/index_rows.ts";
 import type { Indexes } from "./long/indexes.ts";
 import { Horizon } from "./order.ts";
+import { packOf } from "../ids.ts";
+import type { Result } from "../messages.ts";
+import type { IndexedRun } from "./packs/run_rows.ts";
+import { idsOf, rowOfPacked } from "./packs/format.ts";
+import { Packs, type PacksContext } from "./packs/packs.ts";
 import { ReadyQueue } from "./ready_queue.ts";
 import {
   JOB,
@@ -34,7 +39,7 @@ import type { JobFilter, JobStatus } from "../types.ts";
 import { type Assignment, Workers } from "./worker_table.ts";
 
 /** Options of a {@linkcode JobTable}. */
-export interface TableContext extends KeysContext {
+export interface TableContext extends KeysContext, PacksContext {
   readonly codec: Codec;
   /** Returns a monotonic time in ms. */
   readonly now: () => number;
@@ -46,6 +51,7 @@ export class JobTable {
   readonly entries = new Map<string, Entry>();
   /** Jobs whose rows a long queue has read, and that are in no order yet. */
   readonly loaded = new Map<string, Entry>();
+  readonly packs: Packs;
   readonly keys: Keys;
   readonly ready: ReadyQueue;
   readonly workers: Workers;
@@ -96,6 +102,8 @@ export class JobTable {
     this.#store = store;
     this.#context = context;
     this.indexes = indexes;
+    this.packs = new Packs(store, this, context);
+    for (const row of rows.packs) this.packs.load(...row);
     this.keys = new Keys(store, {
       readKey: (name) => this.indexes?.readKey(name),
       hasUnreviewed: () => !!this.indexes?.totals.unreviewed,
@@ -183,16 +191,24 @@ export class JobTable {
   entry(id: string): Entry | undefined {
     const entry = this.entries.get(id);
     if (entry || !this.indexes) return entry;
-    const loaded = this.loaded.get(id);
+    const loaded = this.loaded.get(id) ?? this.packs.entry(id);
     if (loaded) this.#admit(loaded);
-    else this.#store.cold?.checkKnown(JOB + id);
+    else this.#checkMissing(id);
     return loaded;
+  }
+
+  /** A job that this step has deleted was in a pack or in a row, so only one of the two may be known. */
+  #checkMissing(id: string): void {
+    const { cold } = this.#store;
+    if (!cold?.isKnown(JOB + id)) cold?.checkKnown(packOf(id) ?? JOB + id);
   }
 
   /** Returns the row of a job. Its bytes are views of the stored ones. */
   get(id: string): JobRow | undefined {
     const entry = this.entry(id);
     if (entry?.row) return entry.row;
+    const packed = entry?.pack?.jobs.get(id);
+    if (packed) return rowOfPacked(packed);
     const bytes = entry && this.#store.bytesOf(JOB + id);
     return bytes ? decodeJob(this.#context.codec, bytes) : undefined;
   }
@@ -227,12 +243,11 @@ export class JobTable {
   }
 
   /** Stores a job that is new, or whose entry was read. If a worker has the id, the job waits until that attempt is over. */
-  overwrite(id: string, job: JobRow): void {
-    const name = JOB + id;
-    const row = atPlace(job);
-    this.#store.set(name, row);
+  overwrite(id: string, job: JobRow, pack?: Pack): void {
+    const entry = pack
+      ? this.packs.insert(pack, id, job)
+      : this.#write(id, job);
     this.#leave(id);
-    const entry = entryOf(id, row, this.#store.bytesOf(name)?.length ?? 0);
     const attempt = this.workers.of(id);
     if (attempt) this.#noteKey(id, attempt, job.key);
     if (attempt) entry.status = "running";
@@ -243,9 +258,54 @@ export class JobTable {
     this.#enter(entry);
   }
 
+  /** Stores the result of a running job in its pack. Returns false if the job needs a row for that. */
+  finishPacked(
+    entry: Entry,
+    result: Result,
+    attempt: Assignment,
+    now: number,
+  ): boolean {
+    const { id } = entry;
+    const pack = entry.pack && this.#packFor(id);
+    const done = pack &&
+      this.packs.finish(pack, result, attempt, this.#last + 1, now);
+    if (!done) return false;
+    this.#last++;
+    this.#unassign(id);
+    this.#leave(id);
+    this.#enter(done);
+    return true;
+  }
+
+  /** Brings the jobs of a run into their order. Its pack was read, and nothing was evicted since its index row was. */
+  admitRun(run: IndexedRun): void {
+    const entries = this.packs.entriesIn(run);
+    for (const entry of entries) {
+      if (!this.entries.has(entry.id)) this.#admit(entry);
+    }
+    if (entries.length === run.length) return;
+    // The pack may have been dissolved meanwhile.
+    for (const id of idsOf(run.half, run.halves)) {
+      if (this.loaded.has(id)) this.entry(id);
+    }
+  }
+
+  /** Stores a job in its own row, and returns its new entry. */
+  #write(id: string, job: JobRow): Entry {
+    const name = JOB + id;
+    const row = atPlace(job);
+    const pack = this.#packFor(id);
+    this.#store.set(name, row);
+    // Only now, as the store may refuse the row.
+    if (pack) this.packs.remove(pack, id);
+    return new Entry(id, row, this.#store.bytesOf(name)?.length ?? 0);
+  }
+
   /** Deletes a job. */
   delete(id: string): void {
-    this.#store.delete(JOB + id);
+    const pack = this.#packFor(id);
+    if (pack) this.packs.remove(pack, id);
+    else this.#store.delete(JOB + id);
     this.#unassign(id);
     this.#leave(id);
     this.entries.delete(id);
@@ -331,6 +391,7 @@ export class JobTable {
       else this.#store.delete(WORKER + worker);
     }
     const { indexes, keys } = this;
+    this.packs.flush();
     keys.flush(indexes && ((key) => indexes.saveKey(key)));
     indexes?.flush({
       last: this.#last,
@@ -365,7 +426,8 @@ export class JobTable {
     this.ready.share(new Tenants(() => cold?.isPartial ? page : Infinity));
   }
 
-  #restoreAll({ jobs, rates }: StoredRows<Entry>): void {
+  #restoreAll({ jobs: single, rates }: StoredRows<Entry>): void {
+    const jobs = single.concat(this.packs.entries());
     jobs.sort((a, b) => a.number - b.number);
     this.#last = jobs.at(-1)?.number ?? 0;
     for (const entry of jobs) this.#enter(entry);
@@ -419,6 +481,15 @@ export class JobTable {
     this.#time = now;
     this.keys.touchAll();
     this.indexes?.reviewAfter(KEY);
+  }
+
+  /** Returns the pack of a job that is about to change. A running backup follows only the rows of single jobs. */
+  #packFor(id: string): Pack | undefined {
+    const entry = this.entries.get(id);
+    if (entry?.pack && this.#store.cold?.isWatched) {
+      this.packs.dissolve(entry.pack);
+    }
+    return entry?.pack;
   }
 
   #isDue({ due }: Entry): boolean {

@@ -11,7 +11,8 @@ import { FILTERS } from "../options.ts";
 import { readEntry } from "../owner/entry.ts";
 import { TOTALS, totalsOf } from "../owner/long/index_rows.ts";
 import { groupOf } from "../owner/long/indexes.ts";
-import { JOB } from "../rows.ts";
+import { unpacked } from "../owner/packs/format.ts";
+import { JOB, PACK } from "../rows.ts";
 import type { AddOptions, Jobs } from "../types.ts";
 import { Model, type ModelJob, type ModelRules } from "./_model.ts";
 
@@ -26,6 +27,8 @@ export interface Coverage {
   long: number;
   shrunk: number;
   starts: number;
+  /** Number of steps after which it had packs. */
+  packed: number;
 }
 
 /** Runs a seed. Rejects with the steps so far if the queue differs from the model. */
@@ -51,18 +54,20 @@ class World {
   readonly model: Model;
   readonly #random: () => number;
   readonly #cluster: DatabaseCluster;
-  readonly #coverage: Coverage = { long: 0, shrunk: 0, starts: 0 };
+  readonly #coverage: Coverage = { long: 0, shrunk: 0, starts: 0, packed: 0 };
   /** Ends each running attempt, with a result or an error. */
   readonly #attempts = new Map<string, (isDone: boolean) => Promise<void>>();
   /** `true` if every other crash is a deploy that relaxes or tightens the options for keys. */
   readonly #changesRules: boolean;
   readonly #hasGroups: boolean;
+  readonly #hasPacks: boolean;
   #queue!: Jobs<string, string>;
   #wasLong = false;
   #crashes = 0;
 
   constructor(parts: QueueParts, seed: number, fair: boolean) {
     this.#hasGroups = fair;
+    this.#hasPacks = (parts.sizes.pack?.least ?? Infinity) < 9;
     this.#random = seededRandom(seed);
     this.#changesRules = seed % 4 === 2;
     const rules: ModelRules = {
@@ -158,18 +163,27 @@ class World {
   }
 
   async #add(): Promise<void> {
+    const isPlain = this.#hasPacks && this.#random() < 0.6;
     const sameKey = this.#random() < 0.3 ? this.#pick(KEYS) : undefined;
-    const inputs = Array.from({ length: this.#pick([1, 1, 4, 9]) }, () => {
-      const id = this.#pick([undefined, this.#anyId(), `j${this.#int(999)}`]);
-      const options: AddOptions = {
-        ...id === undefined ? {} : { id, replace: this.#random() < 0.4 },
-        key: sameKey ?? this.#pick([...KEYS, `k${this.#int(20)}`]),
-        ...this.#hasGroups && { group: this.#pick(KEYS) },
-        priority: this.#pick([0, 0, 0, 1, -0.5]),
-        delay: this.#pick([0, 0, 0, 1_000, 5_000, 12_000]),
-      };
-      return { ...options, data: "x".repeat(this.#pick([1, 1, 1, 900])) };
-    }).filter(({ id }, at, all) =>
+    const inputs = Array.from(
+      { length: this.#pick([1, 1, 4, 9]) },
+      (): AddOptions & { data: string } => {
+        if (isPlain && this.#random() < 0.9) {
+          return {
+            data: "x".repeat(this.#pick([1, 2, 300])),
+          };
+        }
+        const id = this.#pick([undefined, this.#anyId(), `j${this.#int(999)}`]);
+        const options: AddOptions = {
+          ...id === undefined ? {} : { id, replace: this.#random() < 0.4 },
+          key: sameKey ?? this.#pick([...KEYS, `k${this.#int(20)}`]),
+          ...this.#hasGroups && { group: this.#pick(KEYS) },
+          priority: this.#pick([0, 0, 0, 1, -0.5]),
+          delay: this.#pick([0, 0, 0, 1_000, 5_000, 12_000]),
+        };
+        return { ...options, data: "x".repeat(this.#pick([1, 1, 1, 900])) };
+      },
+    ).filter(({ id }, at, all) =>
       !id || all.findIndex((one) => one.id === id) === at
     );
     const ids = await this.#settle(this.#queue.addMany(inputs));
@@ -363,6 +377,9 @@ class World {
       0,
     );
     assertEquals(size, sum, "the size of the key");
+    if (rows.keys().some((name) => name.startsWith(PACK))) {
+      this.#coverage.packed++;
+    }
     const { isLong } = this.#cluster;
     if (isLong) this.#checkBytes(rows);
     if (isLong) this.#coverage.long++;
@@ -375,7 +392,7 @@ class World {
     assert(server);
     const { codec } = server;
     const bytes = { open: 0, done: 0, failed: 0, cancelled: 0 };
-    for (const [name, row] of rows) {
+    for (const [name, row] of unpacked(codec, rows)) {
       if (!name.startsWith(JOB)) continue;
       const { place, size } = readEntry(codec, name.slice(JOB.length), row);
       bytes[groupOf(place)] += size;

@@ -448,7 +448,11 @@ const RULES: Readonly<
       await cluster.failOver();
       assertEquals((await wait(queue.counts())).waiting, jobs.length);
     },
-    { file: "cache.ts", code: "jobs.indexes && jobs.flush()", fault: "{}" },
+    {
+      file: "cache.ts",
+      code: "jobs.indexes ? jobs.flush()",
+      fault: "false ? null",
+    },
   ],
   "19: jobs pass more suspects than a window has": [
     passSuspects,

@@ -6,12 +6,13 @@ import {
 } from "../../../node/coordination/tests/_mutant.ts";
 import { FROM, rounds } from "../../../tests/harness/seeds.ts";
 import { jobsWith } from "../jobs.ts";
-import { SIZES } from "../owner/sizes.ts";
+import { SIZES, type Sizes } from "../owner/sizes.ts";
 import { TINY } from "./_database_cluster.ts";
 import { runQueue } from "./_simulation.ts";
 
 /** Maximum number of seeds that may miss a planted fault. */
 const MISSES = 150;
+const PACKED = { ...TINY, pack: { least: 2, most: 6 } };
 
 Deno.test("a short queue does what its model does, and stores no indexes", async () => {
   const sizes = { ...SIZES, crowd: TINY.crowd };
@@ -37,8 +38,22 @@ Deno.test("so does one that reads ahead", async () => {
   }
 });
 
+Deno.test("so does one with packs: short or long, and fair or not", async () => {
+  for (let seed = FROM; seed < FROM + rounds(6); seed++) {
+    // With a minimum of 1, no write is small, and packs last.
+    const pack = { least: 1 + seed % 2, most: 6 };
+    const sizes = { ...seed % 5 === 0 ? SIZES : TINY, pack };
+    const { packed } = await runQueue(
+      { jobsWith, sizes },
+      seed,
+      seed % 3 === 0,
+    );
+    assert(packed > 0, `seed ${seed}`);
+  }
+});
+
 /** The faults, each with a seed that is known to find it. */
-const FAULTS: Readonly<Record<string, readonly [number, Mutation]>> = {
+const FAULTS: Readonly<Record<string, readonly [number, Mutation, Sizes?]>> = {
   "a job that starts beyond the horizon": [1, {
     file: "order.ts",
     code: "isKnown ? item : undefined",
@@ -114,14 +129,44 @@ const FAULTS: Readonly<Record<string, readonly [number, Mutation]>> = {
     code: "if (key) jobs.keys.touch(key);",
     fault: "",
   }],
+  "a job that has a row, and stays in its pack": [1, {
+    file: "packs.ts",
+    code: "pack.jobs.delete(id);",
+    fault: "",
+  }, PACKED],
+  "a job that is looked for only in its pack": [1, {
+    file: "reader.ts",
+    code: "!packs.has(pack, id)",
+    fault: "false",
+  }, PACKED],
+  "a pack that is evicted before its jobs": [1, {
+    file: "packs.ts",
+    code: "!used.has(pack)",
+    fault: "true",
+  }, PACKED],
+  "a pack that the new indexes leave out": [1, {
+    file: "conversion.ts",
+    code: "jobs.packs.index(entry.pack)",
+    fault: "",
+  }, PACKED],
+  "a dissolved pack whose jobs get no index rows": [1, {
+    file: "packs.ts",
+    code: "entry?.indexedSize !== 0",
+    fault: "false",
+  }, PACKED],
+  "a packed job with another size than its row": [1, {
+    file: "format.ts",
+    code: " + forPayload",
+    fault: "",
+  }, PACKED],
 };
 
-for (const [name, [first, fault]] of Object.entries(FAULTS)) {
+for (const [name, [first, fault, sizes = TINY]] of Object.entries(FAULTS)) {
   Deno.test(`the simulation finds ${name}`, async () => {
     const folder = "../../../devts/jobs/";
     const mutant = await importMutant({ ...fault, folder }, "jobs.ts");
     // The same module, with one change.
-    const parts = { jobsWith: mutant.jobsWith as typeof jobsWith, sizes: TINY };
+    const parts = { jobsWith: mutant.jobsWith as typeof jobsWith, sizes };
     const passes = (seed: number): Promise<boolean> =>
       runQueue(parts, seed).then(
         () => true,

@@ -2,7 +2,12 @@
 import type { Part } from "./part.ts";
 
 /** Returns the query of the stored jobs that meet a condition. It decodes only those whose data is needed. */
-function storedJobs(condition: string, workers: string): string {
+export function storedJobs(
+  condition: string,
+  workers: string,
+  source =
+    "rows on rows.id = keys.id, lateral (select decoded(value) as job offset 0) stored",
+): string {
   return `
   select split_part(feature, '/', 1) as cluster, left(substr(feature, strpos(feature, '/') + 1), -5) as queue,
     substr(coalesce(long_name, slot), 6) as id,
@@ -15,15 +20,15 @@ function storedJobs(condition: string, workers: string): string {
     nullif(job->>'error', '') as error, (job->'attempts')::int as attempts, nullif(job->>'key', '') as key,
     to_timestamp((job->'added')::float8 / 1000) as added, to_timestamp(nullif((job->'due')::float8, 0) / 1000) as due,
     to_timestamp(nullif((job->'ended')::float8, 0) / 1000) as ended
-  from keys join rows on rows.id = keys.id, lateral (select decoded(value) as job offset 0) stored
+  from keys join ${source}
   where ${condition}`;
 }
 
-const IN_OUTBOX = `
+export const IN_OUTBOX = `
   select outbox.cluster, outbox.queue, outbox.id, case when error is null then 'outbox' else 'refused' end,
     coalesce(data, decoded(bytes)), null, error, 0, nullif(options->>'key', ''), added, null, null from outbox`;
 
-const QUEUES = "keys.key = 'queue' and feature like '%/jobs'";
+export const QUEUES = "keys.key = 'queue' and feature like '%/jobs'";
 
 /** Runs with the schema as `search_path`. */
 export const JOBS: Part = {

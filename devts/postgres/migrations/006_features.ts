@@ -68,6 +68,11 @@ declare _prefix text = a->>'prefix'; _after text = slot_of(a->>'after'); _id uui
 begin
   for i in 0..jsonb_array_length(a->'keys') - 1 loop
     _id = key_id(a->>'feature', a->'keys'->>i);
+    -- A queue is the only key of its feature.
+    if _prefix = 'djob/' and has_packs(a->>'feature', a->'keys'->>i) then
+      return (select coalesce(json_agg(json_build_array(i, name, encode(bytes, 'base64')) order by place collate "C"), '[]')
+        from unpacked_rows(_id, greatest(_after collate "C", _prefix), _room) where starts_with(place, _prefix));
+    end if;
     for _row in select * from rows where id = _id and slot >= _prefix and slot > _after and slot < _prefix || chr(1114111) order by slot loop
       _rows = array_append(_rows, json_build_array(i, coalesce(_row.long_name, _row.slot), encode(_row.value, 'base64')));
       _room = _room - 1000 - length(_row.value);

@@ -4,6 +4,7 @@ import { decodeExact, encodeExact } from "@devts/node/internal";
 
 /** Room for all that surrounds a payload in a message or a row, in bytes. */
 const ROOM = 65_536;
+const NO_BYTES = new Uint8Array();
 
 /** Encodes and decodes payloads. */
 export class Payloads {
@@ -32,7 +33,7 @@ export class Payloads {
    * @throws {RangeError} If it is too long.
    */
   encode(value: unknown, what: string, max = this.max): Uint8Array {
-    if (value === undefined) return new Uint8Array();
+    if (value === undefined) return NO_BYTES;
     let bytes: Uint8Array;
     try {
       bytes = encodeExact(this.#codec, value, this.logger);

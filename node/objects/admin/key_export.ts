@@ -47,12 +47,22 @@ export function rowsInMemory(
   return rows;
 }
 
+/** Returns those rows as a backup has them. */
+function exportedRows(
+  object: LiveObject,
+  isWanted: (name: string) => boolean,
+): Map<string, Uint8Array> {
+  const rows = rowsInMemory(object, isWanted);
+  const exported = object.store.cold?.rules.exported?.(rows);
+  return exported ? new Map(exported) : rows;
+}
+
 /** Returns the data of an object for a backup, as of now and without derived rows. It must be whole in memory. */
 export function entryOf(object: LiveObject, codec: Codec): KeyEntry {
   const { key, store: { cold }, replicas } = object;
   cold?.checkWhole(cold.rules.prefixes[0] ?? "");
   ObjectOutbox.markSaved(object.store);
-  const rows = rowsInMemory(
+  const rows = exportedRows(
     object,
     (name) => !cold || !isDerived(cold.rules, name),
   );
@@ -136,9 +146,15 @@ async function* scan(
       const saved = rows.filter(([name]) => !isDerived(cold.rules, name));
       return withoutErased(new Map(saved), erased());
     });
-    for await (const rows of pages) {
-      // Changes apply after rows, and none of these is older than the page.
-      yield piece({ rows, changes: log.take() });
+    for await (const page of pages) {
+      const exported = cold.rules.exported?.(page);
+      const groups = exported
+        ? groupsOf(exported)
+        : [{ rows: page, isLast: true }];
+      for (const { rows, isLast } of groups) {
+        // Changes apply after rows, and none of these is older than the page.
+        yield piece({ rows, changes: isLast ? log.take() : NO_ROWS });
+      }
       yield* log.overflow(piece);
     }
   }
@@ -156,7 +172,7 @@ function snapshotOf(
   const { store, replicas } = object;
   const rules = store.cold?.rules;
   ObjectOutbox.markSaved(store);
-  const rows = rowsInMemory(
+  const rows = exportedRows(
     object,
     (name) => !log || !isCold(log.cold.rules, name),
   );

@@ -103,6 +103,11 @@ export class ColdRows {
         : "its replicas are being moved; try again later");
   }
 
+  /** `true` while a backup follows the changes of the rows. */
+  get isWatched(): boolean {
+    return this.#watchers.size > 0;
+  }
+
   /** Sets the object that says which rows its calls need. */
   follow(follower: ColdFollower): void {
     this.#follower = follower;

@@ -31,6 +31,10 @@ export interface ColdLayout {
     /** Returns the number that `max` limits, by the rows that are not cold. */
     of(bytesOf: BytesOf): number;
   };
+  /** Returns the rows that a backup has for some stored ones. A row that stands for others must not change while the key is watched, but may be deleted. */
+  exported?(
+    rows: ReadonlyMap<string, Uint8Array>,
+  ): Iterable<readonly [string, Uint8Array]>;
   /** Returns the cold rows that the constructor needs. It is asked again with these, until it names no further one. */
   needs(loaded: ReadonlyMap<string, Uint8Array>): Iterable<string>;
 }

@@ -15,7 +15,7 @@ import {
   MovedError,
   type Needs,
 } from "@devts/node/objects/internal";
-import { JOB } from "../../rows.ts";
+import { JOB, PACK } from "../../rows.ts";
 import { readEntry } from "../entry.ts";
 import type { Scan, Scanned } from "../scan.ts";
 import type { Key } from "../key.ts";
@@ -27,7 +27,7 @@ import { evict } from "./eviction.ts";
 import { DUE, KEY, laneOf, listOf, TURN, WAKE } from "./index_rows.ts";
 import { type Found, readList, readOldest } from "./lists.ts";
 import { childrenIn } from "../children.ts";
-import { newJobs, touchedBy } from "./needs.ts";
+import { newJobs, type Touched, touchedBy } from "./needs.ts";
 import { Reader, type Unread } from "./reader.ts";
 import { TenantIndex } from "./tenant_index.ts";
 
@@ -105,8 +105,8 @@ export class JobCache {
       needs: (method, args) => this.#needs(method, args),
       loaded: (name, bytes) => this.#onLoad(name, bytes),
       released: () => void this.balance(),
-      // A method that throws must not commit a job without its indexes.
-      beforeWrite: () => jobs.indexes && jobs.flush(),
+      // A method that throws must not commit a job without its indexes, or leave it in its pack too.
+      beforeWrite: () => jobs.indexes ? jobs.flush() : jobs.packs.flush(),
     });
   }
 
@@ -136,7 +136,7 @@ export class JobCache {
   #needs(method: string, args: readonly unknown[]): Needs {
     const { jobs } = this.#queue;
     const reader = this.#reader;
-    const touched = method === "onAlarm"
+    const touched: Touched = method === "onAlarm"
       ? { ids: this.#queue.scheduledIds() }
       : method === DELIVER
       // Only outboxes call it.
@@ -148,7 +148,12 @@ export class JobCache {
     if (touched === "oldest") {
       return this.#search(() => readOldest(reader, jobs, page));
     }
-    if ("ids" in touched) return reader.rowsOf(touched.ids, touched.keys);
+    if ("ids" in touched) {
+      const names = reader.rowsOf(touched.ids, touched.keys);
+      return touched.packs && this.#context.mayPack
+        ? names.concat(touched.packs)
+        : names;
+    }
     const { filter } = touched;
     if (filter === "running") return [];
     return this.#search(() =>
@@ -168,7 +173,10 @@ export class JobCache {
   }
 
   #onLoad(name: string, bytes: Uint8Array): void {
-    this.#loaded += JOB_WEIGHT + bytes.length;
+    const count = name.startsWith(PACK)
+      ? this.#queue.jobs.packs.load(name, bytes)
+      : 1;
+    this.#loaded += count * JOB_WEIGHT + bytes.length;
     if (!name.startsWith(JOB)) return;
     const id = name.slice(JOB.length);
     this.#queue.jobs.loaded.set(id, readEntry(this.#context.codec, id, bytes));

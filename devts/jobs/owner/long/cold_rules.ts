@@ -7,6 +7,7 @@ import {
   type AbortedRow,
   JOB,
   KEY_RATE,
+  PACK,
   REPLACED,
   type ReplacedRow,
   WORKER,
@@ -15,6 +16,8 @@ import {
 import { type Entry, readEntry } from "../entry.ts";
 import type { KeyRow } from "../key.ts";
 import { maxInMemory, weightOf } from "../limits.ts";
+import { packOf } from "../../ids.ts";
+import { unpacked } from "../packs/format.ts";
 import { INDEX, KEY, TOTALS, totalsOf } from "./index_rows.ts";
 import { Indexes, type IndexesContext } from "./indexes.ts";
 
@@ -28,7 +31,8 @@ const NO_STATE: KeyRow = {
 /** Returns which rows of a queue are cold, and up to which size it fits into memory. */
 export function coldRules(codec: Codec, rules: QueueRules): ColdRules {
   return {
-    prefixes: [JOB, KEY_RATE, INDEX],
+    prefixes: [JOB, PACK, KEY_RATE, INDEX],
+    exported: (rows) => unpacked(codec, rows),
     derived: [INDEX, TOTALS],
     maxWhole: rules.maxBytes,
     weightOf: (bytesOf) =>
@@ -50,7 +54,7 @@ export function coldRules(codec: Codec, rules: QueueRules): ColdRules {
       ...withPrefix(rows, WORKER).flatMap(([, bytes]) =>
         // Only a queue writes these rows.
         (codec.decode(bytes) as WorkerRow).flatMap((id) =>
-          typeof id === "string" ? JOB + id : []
+          typeof id === "string" ? [JOB + id, packOf(id) ?? []].flat() : []
         )
       ),
       ...runningKeys(rows, codec).flatMap((key) => key ? rowsOfKey(key) : []),

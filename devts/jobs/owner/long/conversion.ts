@@ -6,6 +6,8 @@ import { Indexes } from "./indexes.ts";
 
 /** Number of further jobs that a commit indexes for each one that was added. None is evicted before the end. */
 const LEAD = 4;
+/** What a job without index rows of its own counts in a page. */
+const PACKED_COST = 1 / 16;
 
 /**
  * Indexes all jobs and keys, a page in each commit, so that other commits never wait long. Whatever changes meanwhile
@@ -18,16 +20,23 @@ export async function buildIndexes(
   const { sizes, nextTurn } = context;
   const { store, cold, jobs } = queue;
   const indexes = jobs.indexes = new Indexes(store, cold, context);
-  async function inPages<T>(all: T[], index: (item: T) => void): Promise<void> {
+  async function inPages<T>(
+    all: T[],
+    index: (item: T) => void,
+    costOf = (_: T): number => 1,
+  ): Promise<void> {
     let { size } = jobs.entries;
     for (let at = 0; at < all.length;) {
       await nextTurn();
       if (queue.signal.aborted) throw new MovedError();
       const added = Math.max(0, jobs.entries.size - size);
       size = jobs.entries.size;
-      const end = at + sizes.page + LEAD * added;
-      all.slice(at, end).forEach(index);
-      at = end;
+      for (let left = sizes.page + LEAD * added; left > 0; at++) {
+        const item = all[at];
+        if (item === undefined) break;
+        left -= costOf(item);
+        index(item);
+      }
       jobs.flush();
       if (!await store.committed()) throw new MovedError();
     }
@@ -35,7 +44,10 @@ export async function buildIndexes(
   try {
     // From the back, as workers take the first jobs meanwhile, and their index rows would be deleted again.
     const entries = [...jobs.entries.values()].reverse();
-    await inPages(entries, (entry) => indexes.change(entry));
+    await inPages(entries, (entry) => {
+      indexes.change(entry);
+      if (entry.pack) jobs.packs.index(entry.pack);
+    }, ({ pack, tenant }) => pack && tenant === null ? PACKED_COST : 1);
     await inPages([...jobs.keys.all.keys()], (name) => {
       const key = jobs.keys.all.get(name);
       if (key) jobs.keys.touch(key);
@@ -56,9 +68,10 @@ export function dropIndexes(queue: CachedQueue): Promise<void> {
     for (const name of [...store.inMemory()]) {
       if (name.startsWith(KEY)) jobs.keys.get(name.slice(KEY.length));
     }
-    const loaded = [...jobs.loaded.values()].sort((a, b) =>
-      a.number - b.number
-    );
+    const loaded = [...jobs.loaded.values(), ...jobs.packs.entries()].sort((
+      a,
+      b,
+    ) => a.number - b.number);
     for (const { id } of loaded) jobs.entry(id);
     forgetIndexes(queue);
   });
@@ -66,6 +79,7 @@ export function dropIndexes(queue: CachedQueue): Promise<void> {
 
 function forgetIndexes({ jobs }: CachedQueue): void {
   jobs.indexes = null;
+  jobs.packs.forgetIndexes();
   jobs.ready.tenants?.becomeWhole();
   for (const entry of jobs.entries.values()) entry.indexedSize = 0;
   for (const key of jobs.keys.all.values()) key.stored = null;

@@ -25,6 +25,7 @@ export function evict(
   jobs.ready.tenants?.trim();
   evictJobs(cold, jobs, window, ahead);
   jobs.flush();
+  jobs.packs.evict();
   evictKeys(jobs, window);
   for (const id of jobs.loaded.keys()) {
     if (cold.evict(JOB + id)) jobs.loaded.delete(id);
@@ -81,7 +82,9 @@ function evictJobs(
       const weight = JOB_WEIGHT + entry.size;
       if (entry.isSuspect && forSuspects > 0) forSuspects -= weight;
       else room -= weight;
-      if (!isKept && cold.evict(JOB + entry.id)) jobs.evict(entry);
+      if (!isKept && (entry.pack || cold.evict(JOB + entry.id))) {
+        jobs.evict(entry);
+      }
     }
   }
 }

@@ -16,7 +16,7 @@
  * | `x/key/KEY`            | a `KeyRow`                                 |              |                    |
  * | `totals`               | the {@linkcode Totals}                     |              |                    |
  *
- * A job that runs keeps the rows that it had while it waited.
+ * A job that runs keeps the rows that it had while it waited. Packed jobs share rows: see `../packs/run_rows.ts`.
  */
 import { partitionOf } from "@devts/node/objects/internal";
 import type { Codec } from "@devts/protocol";
@@ -116,9 +116,14 @@ export function tenantIn(name: string): string {
   );
 }
 
-/** Returns the names of the index rows of a job at a place. */
+/** Returns the names of the index rows of a job at a place, without the one for which its pack stands. */
 export function indexRowsOf(entry: Entry, place: Place): string[] {
   const { number, priority, due } = entry;
+  if (entry.pack) {
+    return entry.tenant === null
+      ? []
+      : [nameAt(turnsOf(entry.tenant), 0, number)];
+  }
   if (place !== "ready" && place !== "blocked") {
     const names = [nameAt(listOf(place), 0, number)];
     if (place === "delayed") names.push(nameAt(DUE, due, number));

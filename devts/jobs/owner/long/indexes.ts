@@ -181,11 +181,14 @@ export class Indexes {
     if (bytes) {
       this.#store.set(JOB + id, atPlace(decodeJob(this.#codec, bytes), place));
     }
-    const value = this.#codec.encode(id);
-    for (const name of indexRowsOf(entry, place)) this.#cold.put(name, value);
+    let value: Uint8Array | undefined;
+    for (const name of indexRowsOf(entry, place)) {
+      this.#cold.put(name, value ??= this.#codec.encode(id));
+    }
     entry.storedPlace = place;
     // The place is a part of the row, so a job that is read again may have another size than its entry.
-    const row = this.#store.has(JOB + id) && this.#store.bytesOf(JOB + id);
+    const row = !entry.pack && this.#store.has(JOB + id) &&
+      this.#store.bytesOf(JOB + id);
     entry.indexedSize = row ? sizeOfRow(id, row.length) : entry.size;
     this.#isChanged = true;
     this.totals.bytes[groupOf(place)] += entry.indexedSize;
@@ -194,9 +197,9 @@ export class Indexes {
   }
 
   #remove(entry: Entry): void {
-    const { length } = this.#codec.encode(entry.id);
+    let length: number | undefined;
     for (const name of indexRowsOf(entry, entry.storedPlace)) {
-      this.#cold.remove(name, length);
+      this.#cold.remove(name, length ??= this.#codec.encode(entry.id).length);
     }
     this.totals.bytes[groupOf(entry.storedPlace)] -= entry.indexedSize;
     entry.indexedSize = 0;

@@ -1,24 +1,15 @@
 /** Brings cold jobs and keys into memory. An open job comes with its key, which decides whether it may start. */
 import type { ColdRange, ColdRows } from "@devts/node/objects/internal";
-import type { Codec } from "@devts/protocol";
+import { packOf } from "../../ids.ts";
 import { JOB } from "../../rows.ts";
 import type { Horizon } from "../order.ts";
+import { type IndexPage, IndexPages } from "../packs/run_rows.ts";
 import type { JobTable, TableContext } from "../table.ts";
 import { rowsOfKey } from "./cold_rules.ts";
 import { nameAt, positionOf } from "./index_rows.ts";
 
 /** Number of rows in the first read of an order. Each further one doubles it, until an eviction undoes a read. */
 export const FIRST_READ = 8;
-
-/** A row of an index: its name, and the id or the key that it holds. */
-export type IndexRow = readonly [name: string, value: string];
-
-/** The first rows of a range of an index. */
-export interface IndexPage {
-  readonly rows: readonly IndexRow[];
-  /** The name after which the next page begins; `null` if there is none. */
-  readonly next: string | null;
-}
 
 /** An order whose first item is cold. */
 export interface Unread {
@@ -36,17 +27,19 @@ export class Reader {
   readonly #cold: ColdRows;
   readonly #jobs: JobTable;
   readonly #context: TableContext;
+  readonly #pages: IndexPages;
 
   constructor(cold: ColdRows, jobs: JobTable, context: TableContext) {
     this.#cold = cold;
     this.#jobs = jobs;
     this.#context = context;
+    this.#pages = new IndexPages(context.codec);
   }
 
   /** Returns the rows that a change of some jobs and keys needs, as far as the rows in memory tell. */
   rowsOf(ids: readonly string[], keys: readonly string[] = []): string[] {
     const { entries, loaded, keys: { all }, indexes } = this.#jobs;
-    const names = ids.map((id) => JOB + id);
+    const names = this.#jobRowsOf(ids);
     if (!indexes?.hasColdKeys) return names;
     const wanted = new Set(keys);
     for (const id of ids) {
@@ -59,26 +52,57 @@ export class Reader {
     return names;
   }
 
+  /** Returns the rows that have some jobs, in their order. A job that can be in a pack is looked for there first. */
+  #jobRowsOf(ids: readonly string[]): string[] {
+    const { entries, loaded, packs } = this.#jobs;
+    const names: string[] = [];
+    const named = new Set<string>();
+    for (const id of ids) {
+      const entry = entries.get(id) ?? loaded.get(id);
+      const pack = entry ? entry.pack?.name : packOf(id);
+      if (pack && !named.has(pack)) {
+        named.add(pack);
+        names.push(pack);
+      }
+      if (!pack || !entry && !packs.has(pack, id) && this.#cold.isKnown(pack)) {
+        names.push(JOB + id);
+      }
+    }
+    return names;
+  }
+
   /** Reads a page of an index. */
-  page(range: ColdRange): Promise<IndexPage> {
-    const { codec } = this.#context;
-    return this.#cold.select(range, ({ rows, next }) => ({
-      rows: rows.map(([name, bytes]) => [name, textOf(codec, bytes)] as const),
-      next,
-    }));
+  page(
+    range: ColdRange,
+    form: "withJobs" | "withRuns" = "withJobs",
+  ): Promise<IndexPage> {
+    const pages = this.#pages;
+    return this.#cold.select(
+      pages.storedRange(range),
+      (stored) => pages[form](range, stored),
+    );
   }
 
   /** Brings jobs into their orders, until their rows take half a window. Resolves to the number of those that it has. */
   async loadJobs(all: readonly string[]): Promise<number> {
     const cold = this.#cold;
     let ids = all;
-    let names = ids.map((id) => JOB + id);
+    let names = this.#jobRowsOf(ids);
     let maxBytes = this.#context.sizes.window / 2;
     const admit = (count: number): boolean => {
-      ids = ids.slice(0, count);
-      maxBytes = Infinity;
+      const unread = names[count];
+      if (unread) {
+        const at = ids.findIndex((id) =>
+          unread === JOB + id || unread === packOf(id)
+        );
+        ids = ids.slice(0, Math.max(1, at));
+      }
       names = this.rowsOf(ids);
-      if (!names.every((name) => cold.isKnown(name))) return false;
+      const unknown = names.find((name) => !cold.isKnown(name));
+      // Jobs that are not in their packs take another read, and so do the keys.
+      if (unknown?.startsWith(JOB)) names = this.#jobRowsOf(ids);
+      else maxBytes = Infinity;
+      if (unknown) return false;
       for (const id of ids) this.#jobs.entry(id);
       return true;
     };
@@ -117,7 +141,7 @@ export class Reader {
       horizon.lastRead = limit;
       // From the cursor on, as deleted rows may remain in the storage for a while, and slow a scan down.
       const after = through && nameAt(index, ...through);
-      const page = this.page({ prefix: index, after, limit });
+      const page = this.page({ prefix: index, after, limit }, "withRuns");
       reads.push(page.then((page) => [order, page]));
       if ((left -= limit) <= 0) break;
     }
@@ -126,6 +150,9 @@ export class Reader {
     let count =
       await (kind === "jobs" ? this.loadJobs(values) : this.loadKeys(values));
     for (const [order, { rows, next }] of pages) {
+      for (const [, , run] of rows.slice(0, count)) {
+        if (run) this.#jobs.admitRun(run);
+      }
       const last = count < rows.length ? rows[count - 1]?.[0] : next;
       if (last) order.horizon.through = positionOf(last);
       else if (last === null) this.#checkEnd(order);
@@ -144,8 +171,4 @@ export class Reader {
     );
     horizon.cold = 0;
   }
-}
-
-function textOf(codec: Codec, bytes: Uint8Array): string {
-  return bytes.length === 0 ? "" : String(codec.decode(bytes));
 }

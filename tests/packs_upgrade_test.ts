@@ -1,0 +1,85 @@
+/** Packed jobs on PostgreSQL, across a rollback to 0.6.0, which knows no packs. */
+import { assert, assertEquals } from "@std/assert";
+import { createNode } from "@devts/devts";
+import { postgres } from "@devts/devts/storage/postgres";
+import { jobsWith } from "../devts/jobs/jobs.ts";
+import { SIZES } from "../devts/jobs/owner/sizes.ts";
+import { Postgres, POSTGRES_BIN, sql } from "../devts/postgres/_server.ts";
+import { eventually } from "../node/tests/_support.ts";
+import { BacklogServer } from "./harness/backlog_server.ts";
+import { sharedCheckoutOf } from "./harness/released.ts";
+
+const root = await sharedCheckoutOf("0.6.0");
+
+/** 0.6.0 keeps a queue with that many jobs long. Their packs take more than one step to dissolve. */
+const LONG = 6_000;
+const SIZE_ERRORS = `select from devts.keys where size <>
+  (select sum(length(slot) + length(value)) from devts.rows where id = keys.id and starts_with(slot, 'd'))`;
+
+for (const length of [500, LONG]) {
+  Deno.test({
+    name:
+      `${length} packed jobs run once and in order, although a server of 0.6.0 takes their queue`,
+    ignore: root === null || !POSTGRES_BIN,
+    async fn() {
+      assert(root !== null);
+      await using stack = new AsyncDisposableStack();
+      const { url } = stack.use(await Postgres.start());
+      const rows = async (prefix: string): Promise<number> =>
+        (await sql(
+          url,
+          `select from devts.rows where starts_with(slot, 'd${prefix}')`,
+        )).length;
+      const sizes = {
+        ...SIZES,
+        longOpen: 1_000,
+        burst: 0,
+        pack: { least: 16, most: 40 },
+      };
+      const start = async (callOnly: boolean) => {
+        const storage = postgres(url, { callOnly });
+        const node = stack.use(
+          createNode({ cluster: "shop", logLevel: "none", storage }),
+        );
+        const queue = node.use("mails", jobsWith<number, number>({}, sizes));
+        await node.start({ listen: "tcp://127.0.0.1:0" });
+        return { node, queue };
+      };
+      const server = await start(false);
+      const { queue } = await start(true);
+      const all = Array.from({ length }, (_, n) => n);
+      const inputs = all.map((data) => ({ data }));
+      const ids = await queue.addMany(inputs.slice(0, -40));
+      if (length === LONG) await eventually(async () => await rows("cold") > 0);
+
+      // The first jobs are done, and the next ones run during the rollback.
+      const gate = Promise.withResolvers<void>();
+      stack.defer(gate.resolve);
+      const started: number[] = [];
+      queue.work((n) => {
+        started.push(n);
+        return n < 80 ? -n - 1 : gate.promise.then(() => -n - 1);
+      }, { concurrency: 40 });
+      await queue.result(ids[79] ?? "");
+      assert(await rows("packed/") > length / 50);
+
+      const old = stack.use(new BacklogServer(url, root));
+      await old.ask("state");
+      const late = await queue.addMany(inputs.slice(-40));
+      assertEquals(await rows(`job/${late[0]}`), 1);
+      await server.node.close();
+      assertEquals((await queue.counts()).done, 80);
+      assertEquals([await rows("packed/"), await rows("job/")], [0, length]);
+      gate.resolve();
+      await queue.result(late.at(-1) ?? "");
+      assertEquals(started, all);
+      const done = await Array.fromAsync(
+        queue.list("done", { limit: length }),
+        ({ id, result }) => [id, result],
+      );
+      assertEquals(done, [...ids, ...late].map((id, n) => [id, -n - 1]));
+      assertEquals(await rows("x/"), length === LONG ? length : 0);
+      assertEquals(await sql(url, SIZE_ERRORS), []);
+    },
+  });
+}
