@@ -44,7 +44,10 @@ function idle(name: string, title: string, hasWorked: boolean): Work {
         const before = total();
         await pause(1_000 * count);
         rates.push((total() - before) / count);
-        return { note: `${median(rates).toFixed(0)} wake-ups a second` };
+        // The first rate is that of the warm-up.
+        return {
+          note: `${median(rates.slice(1)).toFixed(0)} wake-ups a second`,
+        };
       };
     },
   };
@@ -56,7 +59,7 @@ export const APPLICATION_WORKS: readonly Work[] = [
   idle("idle", "idle second, 80 s after work", false),
   {
     name: "app-jobs-early",
-    title: `${TITLE}, new servers`,
+    title: "job over 20 queues, short warm-up",
     figure: "CPU",
     groups: ["application"],
     warmUp: 12_000,

@@ -69,16 +69,22 @@ export async function measure(
   const before = entrants.map(({ running }) => cpuTimes(running));
   for (let turn = 0; turn < turns; turn++) {
     await each(
-      async ({ run, count, done }) => done.push(await run(count)),
+      async ({ running, run, count, done }) => {
+        const start = cpuTimes(running);
+        const result = await run(count);
+        done.push({ cpu: cpuSince(start, running), ...result });
+      },
       turn % 2 ? entrants.toReversed() : entrants,
     );
   }
   return entrants.map(({ setup, running, done, count, warmUp }, i) => {
-    const [servers = NaN, databases = NaN] = cpuTimes(running)
-      .map((time, at) => time - (before[i]?.[at] ?? NaN))
-      .map((time, at) =>
-        done.reduce((sum, { cpu }) => sum + (cpu?.[at] ?? 0), time)
+    // A single caller defers little, and the idle time between its turns would weigh too much.
+    const times = work.figure === "latency" || running.servers.length === 0
+      ? [0, 1].map((at) =>
+        done.reduce((sum, { cpu }) => sum + (cpu?.[at] ?? NaN), 0)
       )
+      : cpuSince(before[i] ?? [], running);
+    const [servers = NaN, databases = NaN] = times
       .map((time) => 1_000 * time / (count * turns));
     return {
       setup,
@@ -107,6 +113,10 @@ async function warmUp(work: Work, run: Run, seconds: number): Promise<number> {
     rate = 1_000 * count / ((await run(count)).time ?? NaN);
   }
   return work.size ?? fitting(work.pace ?? rate, 1_000 * seconds);
+}
+
+function cpuSince(start: readonly number[], running: Running): number[] {
+  return cpuTimes(running).map((time, at) => time - (start[at] ?? NaN));
 }
 
 /** Returns the CPU times of the servers and of the databases, in ms. */

@@ -150,7 +150,7 @@ export const SETUPS: readonly Setup[] = [
     group: "postgres",
     name: `devts ${PREVIOUS}`,
     start: devtsOnPostgres({ release: PREVIOUS }),
-    only: ["quiet", "write", "latency", ...QUEUES, ...BUSY_QUEUES],
+    only: [...COUNTERS, ...SESSIONS, ...QUEUES, ...BUSY_QUEUES],
   },
   {
     group: "postgres",

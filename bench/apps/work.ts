@@ -12,7 +12,7 @@ export interface Turn {
   readonly latency?: number;
   /** Statements that the database gets for one operation. */
   readonly statements?: number;
-  /** CPU time of the servers and of the database, in ms, if the turn has started them itself. */
+  /** CPU time of the servers and of the database, in ms. A turn that starts its own processes returns it. */
   readonly cpu?: readonly number[];
   readonly note?: string;
 }
