@@ -6,8 +6,10 @@ const CALLS = array(tuple(string, anything));
 
 /** Returns the operations of a statement with these values. Calls that happen to come together share one statement. */
 export function operationsIn(
-  [name = "", args = ""]: readonly string[],
+  [name = "", args = "", ...typed]: readonly string[],
 ): [name: string, args: string][] {
+  // The arguments of a shortcut follow its stamp.
+  if (typed.length > 0) return [[name === "many" ? "write" : name, `${typed}`]];
   if (name !== "many") return [[name, args]];
   return CALLS(propertiesOf(JSON.parse(args)).calls)
     .map(([name, args]) => [name, JSON.stringify(args)]);

@@ -24,6 +24,7 @@ import {
   codeOf,
   type Failure,
   failureOf,
+  messageOf,
   UNKNOWN_OPERATION,
 } from "./failures.ts";
 import { OTHER_INSTANCE } from "./migrations/002_instances.ts";
@@ -338,9 +339,9 @@ export class Database {
       if (!isUnavailable(error)) throw error;
       this.#withoutShortcuts = stamp.instance;
       this.#context.logger.info(
-        `writes to ${this.title} take a slower path until this server restarts: ${
-          failureOf(error).reason
-        }`,
+        `${this.title} refuses the faster form of writes (${
+          messageOf(error)
+        }), so this server uses the general one. To change that, run the SQL of \`devts schema --role ROLE\`, and restart the server`,
       );
       return null;
     }

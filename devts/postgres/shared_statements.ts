@@ -1,6 +1,6 @@
 /**
  * Lets the features of a node share statements, so that their number does not grow with that of the features. The
- * calls that come while one is under way leave together, as one transaction.
+ * calls that come while one is under way leave together, in one statement.
  */
 import type { Instance } from "@devts/node/internal";
 import type { Clock } from "@devts/routing";
@@ -138,7 +138,7 @@ export class SharedStatements {
     } catch (error) {
       const isOld = codeOf(error) === UNKNOWN_OPERATION;
       if (isOld) this.#oldInstance = this.#context.instance.number;
-      // One call may be the cause, and none has had an effect.
+      // One call may be the cause, and each is safe to repeat.
       const isOwn = isOld || failureOf(error).kind === "statement" ||
         TIMEOUTS.includes(codeOf(error));
       for (const one of some) {

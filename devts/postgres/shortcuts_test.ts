@@ -31,6 +31,11 @@ const RULES: readonly (readonly [change: string, check: string])[] = [
     "alter sequence versions restart",
     "number <= pg_sequence_last_value('versions')",
   ],
+  [
+    `create role visitor; grant execute on function shortcut to visitor;
+    do $$ begin execute format('grant usage on schema %I to visitor', current_schema); end $$; set local role visitor`,
+    "has_function_privilege(coalesce(nullif(current_setting('role'), 'none'), session_user), 'call(text, text)'::regprocedure, 'execute')",
+  ],
   ["update receipts set n = n - 1", "n = _stamp.last"],
   [
     "update fences set epoch = epoch + 1",
@@ -155,6 +160,25 @@ Deno.test("a shortcut", async (test) => {
     }
   });
 
+  await test.step("leaves a key that is behind to the general function, and also works without a mark", async () => {
+    await using server = await serverIn(database);
+    const replica = await server.feature("a");
+    await write(replica, changeOf(FIRST, "l", [0, 0], 1, {}));
+    await database.sql(`delete from ${server.schema}.mark`);
+    server.sent.length = 0;
+    const changes = ["k", "missing", "l"].map((key) =>
+      changeOf(FIRST, key, [1, 1], 2, { da: key })
+    );
+    assertEquals(await replica.write(changes), [OK, "behind", OK]);
+    assertEquals(await load(replica, FIRST, "l"), { da: "l" });
+    assertEquals(await update(replica, 3), OK);
+    assertEquals(server.sent.filter((one) => one.endsWith("write")), [
+      "shortcut write",
+      "call write",
+      "shortcut write",
+    ]);
+  });
+
   await test.step("finds the last row of the outbox", async () => {
     await using server = await serverIn(database);
     const { schema, backend: { outbox }, sent } = server;
@@ -196,8 +220,8 @@ Deno.test("a shortcut", async (test) => {
       language plpgsql set search_path = ${schema} as $$ begin
         update keys set n = 1;
         update receipts set n = earlier.n from earlier where earlier.lane = receipts.lane;
-        execute change;
         execute replace(pg_get_functiondef('shortcut'::regproc), removed, 'true');
+        execute change;
         execute 'select shortcut($1[1], $1[2], $1[3])' into result using args;
         raise sqlstate 'ZZ001';
       exception when sqlstate 'ZZ001' then null; end $$`,

@@ -37,6 +37,14 @@ export const EXCEPTIONS: readonly Exception[] = [
       "It creates version 4 by cutting migration 5 out of the SQL, so migration 6 runs without it. Our version of the test cuts out both.",
   },
   {
+    file: "devts/workflows/tests/postgres_test.ts",
+    test:
+      "workflows in PostgreSQL > a run takes one commit for each step, and one for its end",
+    error: "postgres_test.ts:179:",
+    internal:
+      "It looks for the key in the second parameter of a statement, and a shortcut has it in the third. Our version of the test sees both.",
+  },
+  {
     file: "devts/jobs/jobs_test.ts",
     test:
       "instanceof accepts the errors of another copy of the module, but not those of a base class",

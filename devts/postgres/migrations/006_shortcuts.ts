@@ -13,7 +13,8 @@ create type key_change as (feature text, holder text, turn int, part int, key te
   from_epoch bigint, from_n bigint, size bigint, due float8, slots text, bytes text, deleted text);
 
 -- Runs the usual case of "look_outbox", of "write", and of "many" with only writes. It returns JSON: null if it declines.
--- Setting up an expression costs more than running it, so this has as few as possible, and calls no other PL/pgSQL.
+-- A commit returns the mark, or true if there is none. PL/pgSQL prepares each expression again in each transaction,
+-- so this has as few as possible.
 create function shortcut(op text, stamp text, variadic args text[]) returns text language plpgsql security definer
 set search_path from current set enable_seqscan = off set enable_sort = off set jit = off
 set plan_cache_mode = force_generic_plan set lock_timeout = 4000 as $$
@@ -21,7 +22,10 @@ declare _stamp statement_stamp = stamp::statement_stamp; _change key_change; _te
 begin
   -- The checks of "call" and "check_stamp". The name is only qualified if the schema was renamed.
   get diagnostics _text = pg_context;
-  if _text like '%.shortcut(%' or pg_is_in_recovery() then return 'null'; end if;
+  if _text like '%.shortcut(%' or pg_is_in_recovery()
+    -- Scripts that take "call" from a role may not know this function.
+    or not has_function_privilege(coalesce(nullif(current_setting('role'), 'none'), session_user), 'call(text, text)'::regprocedure, 'execute')
+  then return 'null'; end if;
   perform from instance where number = _stamp.instance and started = pg_postmaster_start_time() and xid = xmin::text
     and database = (select oid from pg_database where datname = current_database())
     and number <= pg_sequence_last_value('versions');
@@ -35,8 +39,6 @@ begin
 
   -- Each argument is a change. Those before one that is declined are committed, and "write" then skips them.
   if current_setting('synchronous_commit') = 'off' then set local synchronous_commit = on; end if;
-  select mark into _mark from mark;
-  if not found then return 'null'; end if;
   update receipts set n = _stamp.n, at = now() where run = _stamp.run and lane = _stamp.lane and n = _stamp.last;
   if not found then return 'null'; end if;
   foreach _text in array args loop
@@ -57,6 +59,8 @@ begin
         from unnest(string_to_array(_change.deleted, E'\x01,')) name));
     end if;
   end loop;
+  select mark into _mark from mark where one;
+  if not found then return 'true'; end if;
   return concat('"', _mark, '"');
 end $$;
 ${grantToServers(SHORTCUT_FUNCTION)}
