@@ -89,6 +89,8 @@ const bundle = await rolldown({
   input,
   external: /^node:|^yjs$|^pg$|^y-protocols\/|^@bull-board\//,
   platform: "node",
+  // As CommonJS, the library for certificates would keep all its unused code.
+  resolve: { mainFields: ["module", "main"] },
   transform: { target: "node22" },
   tsconfig: false,
   plugins: [resolver, dts({ generator, tsconfig: false }), names],
@@ -96,6 +98,9 @@ const bundle = await rolldown({
 const { output } = await bundle.write({
   dir: fileURLToPath(dist),
   chunkFileNames: "_shared/[name]-[hash].js",
+  // V8 keeps the source in memory, and one character beyond Latin-1 doubles its size. The types keep their comments.
+  charset: "ascii",
+  comments: { jsdoc: false },
   // TypeScript supports `using`, but its default libraries lack the types.
   banner: ({ fileName }) =>
     fileName.endsWith(".d.ts")
