@@ -63,12 +63,13 @@ export function itemOf({ partition, epoch }: Term): Item {
 export class Partitions {
   /** Number of statements that have failed. */
   errors = 0;
+  /** Resolves to the partitions of this holder at some moment after the call. There are none if the feature has ended. */
+  readonly held: () => Promise<Held> = this.#shared("held");
+  /** Does the same for those without keys. */
+  readonly empty: () => Promise<Held> = this.#shared("held_empty");
   readonly #database: Database;
   readonly #names: Holder;
   readonly #signal: AbortSignal;
-  /** The last statement about all fences, and the next one unless it has left. */
-  #lastHeld: Promise<unknown> = Promise.resolve();
-  #nextHeld: Promise<Held> | null = null;
 
   constructor(
     database: Database,
@@ -117,19 +118,22 @@ export class Partitions {
     };
   }
 
-  /** Resolves to the partitions of this holder at some moment after the call. There are none if the feature has ended. */
-  held(): Promise<Held> {
-    return this.#nextHeld ??= this.#lastHeld.then(() => {
-      this.#nextHeld = null;
-      return this.#lastHeld = this.#readHeld();
-    });
+  /** Returns a function whose calls share the next statement about all fences, of which one runs at a time. */
+  #shared(op: string): () => Promise<Held> {
+    let last: Promise<unknown> = Promise.resolve();
+    let next: Promise<Held> | null = null;
+    return () =>
+      next ??= last.then(() => {
+        next = null;
+        return last = this.#readHeld(op);
+      });
   }
 
-  async #readHeld(): Promise<Held> {
+  async #readHeld(op: string): Promise<Held> {
     const answer = await this.#database.retry(
       {
-        ...call("held", this.#names, HELD),
-        lane: this.#laneOf("held"),
+        ...call(op, this.#names, HELD),
+        lane: this.#laneOf(op),
         order: "",
       },
       this.#signal,

@@ -65,6 +65,8 @@ export function postgresReplica(partitions: Partitions): DatabaseReplica {
         held.get(partition) === epoch ? OK : null
       );
     },
+    isEmpty: async ({ partition, epoch }) =>
+      (await partitions.empty()).get(partition) === epoch,
     head: async (term, key) =>
       mapOk(await load(term, { key: escape(key) }), (found) => {
         const [epoch, n, size, due, rows] = found ?? [0, 0, 0, null, null];

@@ -789,6 +789,7 @@ begin
     when 'oldest_snapshot' then return oldest_snapshot();
     when 'peek_keys' then return peek_keys(a, array(select jsonb_array_elements_text(a->'keys')));
     when 'latest_alarms' then return latest_alarms(a);
+    when 'held_empty' then return held_empty(a);
     when 'feature_names' then return feature_names(a);
     when 'count_partitions' then return to_json((select coalesce(max(part) + 1, 0) from fences where feature = a->>'feature'));
     when 'feature_keys' then return feature_keys(a);
@@ -1361,6 +1362,17 @@ declare _feature text = a->>'feature'; _holder text = a->>'holder';
 begin
   return (select json_build_array(coalesce(array_agg(part), '{}'), coalesce(array_agg(epoch), '{}')) from fences
     where feature = _feature and holder = _holder);
+end $$;
+
+CREATE FUNCTION devts.held_empty(a jsonb) RETURNS json
+    LANGUAGE plpgsql
+    SET enable_bitmapscan TO 'off'
+    AS $$
+declare _feature text = a->>'feature'; _holder text = a->>'holder';
+begin
+  return (select json_build_array(coalesce(array_agg(part), '{}'), coalesce(array_agg(epoch), '{}')) from fences
+    where feature = _feature and holder = _holder
+      and (select true from keys where feature = _feature and part = fences.part limit 1) is null);
 end $$;
 
 CREATE FUNCTION devts.index_labels() RETURNS trigger
@@ -2558,6 +2570,7 @@ REVOKE ALL ON FUNCTION devts.forget(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.has_packs(_feature text, _key text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.heartbeat(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.held(a jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION devts.held_empty(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.index_labels() FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.insert_keys(a jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION devts.is_live(inbox devts.relay_inboxes) FROM PUBLIC;

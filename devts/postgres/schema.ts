@@ -29,6 +29,7 @@ import { RETRIES, RETRYING_FUNCTION } from "./migrations/005_retries.ts";
 import { SNAPSHOTS } from "./migrations/005_snapshots.ts";
 import { WAITING } from "./migrations/005_waiting.ts";
 import { ALARMS } from "./migrations/006_alarms.ts";
+import { EMPTY_PARTITIONS } from "./migrations/006_empty.ts";
 import { GROUPING_FUNCTION, GROUPS } from "./migrations/006_groups.ts";
 import { OLD_SNAPSHOTS } from "./migrations/006_snapshots.ts";
 import { LABELS } from "./migrations/006_labels.ts";
@@ -69,6 +70,7 @@ const SIXTH: readonly Part[] = [
   OLD_SNAPSHOTS,
   SHORTCUTS,
   ALARMS,
+  EMPTY_PARTITIONS,
   FEATURES,
   GROUPS,
   PACKS,

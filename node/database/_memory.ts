@@ -5,7 +5,12 @@ import {
   compareVersions,
   NO_VERSION,
 } from "../objects/wire/object_versions.ts";
-import type { Answer, Head, Term } from "../objects/wire/replica.ts";
+import {
+  type Answer,
+  type Head,
+  isOk,
+  type Term,
+} from "../objects/wire/replica.ts";
 import {
   Contents,
   type Partition,
@@ -246,6 +251,10 @@ export class MemoryDatabase {
           (contents) => terms.map((term) => fenced(contents, term, () => OK)),
           renewal("held"),
         ),
+      async isEmpty(term) {
+        const answer = await ask(term, ({ keys }) => ({ ok: keys.size === 0 }));
+        return isOk(answer) && answer.ok;
+      },
       head: (term, key) =>
         ask(term, ({ keys }) => ({ ok: keys.get(key)?.head ?? NO_HEAD })),
       rows: (term, key, version, after) =>

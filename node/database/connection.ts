@@ -116,12 +116,19 @@ export class DatabaseConnection implements Discoverer {
           listed([...this.unserved].sort())
         }: start one without \`callOnly\``;
     });
+    // Nobody sends this event. Other nodes see who handles it.
+    if (!isCallOnly) scope.on("owns", () => {});
     scope.defer(async () => {
       // Features release their locks as they end.
       await this.#released.until(() => this.#users.size === 0);
       await this.roster.settled();
       await backend.close(this.roster.run);
     }, { needsNodes: true });
+  }
+
+  /** Returns true if another node has announced that it uses a database without `callOnly`. */
+  ownsKeys(id: string): boolean {
+    return internalsOf(this.#scope).handles(id, "owns");
   }
 
   get isRelayed(): boolean {

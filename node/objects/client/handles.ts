@@ -105,7 +105,7 @@ export function remoteClass(context: RemoteContext): typeof RemoteObject {
       },
     });
   }
-  for (const name of functionFieldsOf(Class)) {
+  for (const name of context.isOwnClass ? [] : functionFieldsOf(Class)) {
     if (name in Remote.prototype || /^(?:then$|on[A-Z])/.test(name)) continue;
     Object.defineProperty(Remote.prototype, name, {
       value: function field(): never {

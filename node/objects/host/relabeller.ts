@@ -123,10 +123,12 @@ export class Relabeller {
   /** Weakens the marks of this host's partitions, in the same change of the table that claims them. */
   amend(table: ObjectTable, before: ObjectTable | null): ObjectTable {
     if (!table.labels && this.#mark === null) return table;
-    return withMarks(table, (mark, { owner }, n) => {
-      if (nodeOf(owner) !== this.#context.scope.id) return mark;
-      const isEmpty = before?.partitions[n]?.epoch === 0 && this.#isIndexed;
-      return isEmpty ? this.#mark : markUnder(mark, this.#mark);
+    return withMarks(table, (mark, { owner, epoch }, n) => {
+      // A first claim may name another host, which accepts the partition as in any handoff.
+      const isFirst = epoch > 0 && before?.partitions[n]?.epoch === 0;
+      if (isFirst && this.#isIndexed) return this.#mark;
+      const isForeign = nodeOf(owner) !== this.#context.scope.id;
+      return isForeign ? mark : markUnder(mark, this.#mark);
     });
   }
 

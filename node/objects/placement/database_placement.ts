@@ -12,6 +12,7 @@ import { withKeyFilters } from "../replica/key_filter.ts";
 import type { Hosts } from "../replication/quorum.ts";
 import { isOk, type Replica } from "../wire/replica.ts";
 import { AbsentHosts } from "./absent_hosts.ts";
+import { FirstClaim } from "./first_claim.ts";
 import {
   MIXED_BACKENDS,
   type Placement,
@@ -45,6 +46,7 @@ export class DatabasePlacement implements Placement {
   /** Hosts may rank each other differently for a moment, and a second claim costs little. */
   readonly claimDelay = 200;
   readonly isShared = true;
+  readonly firstClaim: FirstClaim;
   readonly piece = 4_194_304;
   readonly readOwn: Placement["readOwn"] = () =>
     Promise.resolve({ keys: [], end: null });
@@ -79,6 +81,7 @@ export class DatabasePlacement implements Placement {
       scope.id,
       1 + Math.floor(scope.random() * (2 ** 48 - 1)),
     );
+    this.firstClaim = new FirstClaim(context, connection, this.self);
     const stored = this.#stored = connection.backend.replica(
       scope.name,
       this.self,

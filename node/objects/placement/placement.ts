@@ -59,6 +59,8 @@ export interface Placement {
   readonly isShared?: boolean;
   /** With a shared storage, `false` while {@linkcode maintain} has to change the table. */
   readonly isSettled?: boolean;
+  /** Missing with disks, where a new table has no partitions until enough hosts have joined. */
+  readonly firstClaim?: { isLeftToAnother(table: ObjectTable): boolean };
   /** Number of times that the storage has failed. */
   readonly storageErrors: number;
   /** `true` while a key is too large to get the replicas that it should have. */

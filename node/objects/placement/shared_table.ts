@@ -304,12 +304,15 @@ function isBefore(
   if (agreed === null || agreed.id !== known?.id) return false;
   if (agreed.number !== known.number) return agreed.number < known.number;
   // After a loss, other changes can lead to the same number. Released nodes pass on only a part of a table.
-  const essence = ({ hosts, partitions }: ObjectTable): string =>
-    JSON.stringify([
-      hosts,
-      partitions.map(({ owner, epoch, copies }) => [owner, epoch, copies]),
-    ]);
-  return essence(agreed) !== essence(known);
+  const isSame = (a: readonly string[], b: readonly string[]): boolean =>
+    a === b || JSON.stringify(a) === JSON.stringify(b);
+  return !isSame(agreed.hosts, known.hosts) ||
+    agreed.partitions.length !== known.partitions.length ||
+    agreed.partitions.some(({ owner, epoch, copies }, n) => {
+      const entry = known.partitions[n];
+      return entry?.owner !== owner || entry.epoch !== epoch ||
+        !isSame(entry.copies, copies);
+    });
 }
 
 /**

@@ -153,9 +153,8 @@ export function withPartitions(
   table: ObjectTable,
   changes: ReadonlyMap<number, PartitionEntry>,
 ): ObjectTable {
-  const partitions = table.partitions.map((entry, n) =>
-    changes.get(n) ?? entry
-  );
+  const partitions = table.partitions.slice();
+  for (const [n, entry] of changes) if (partitions[n]) partitions[n] = entry;
   return { ...table, partitions };
 }
 
@@ -238,6 +237,9 @@ export function placement(
   copies: number,
   id: string,
 ): readonly (readonly string[])[] {
+  if (copies === 0 || hosts.length === 1) {
+    return new Array<string[]>(partitions).fill(hosts.slice(0, copies));
+  }
   // Tables with a single partition would all have the same owner.
   const start = partitions === 1 ? hashText(id) : 0;
   const limit = Math.ceil(1.1 * partitions / Math.max(1, hosts.length));

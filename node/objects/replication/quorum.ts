@@ -246,6 +246,18 @@ export class Quorum {
     if (!this.isOpen) await this.#until(() => this.isOpen);
   }
 
+  /**
+   * Resolves to true if the only replica has no keys once it has fenced all earlier owners, and to false in doubt. It
+   * waits without a timer, as thousands of partitions may open at once.
+   */
+  async hasNoKeys(): Promise<boolean> {
+    const replica = this.members.length === 1 &&
+      this.#context.replicaOf(this.members[0] ?? "");
+    if (!replica || !replica.isEmpty) return false;
+    while (!this.isOpen && !this.isLost) await this.#nextChange();
+    return !this.isLost && await replica.isEmpty(this.term);
+  }
+
   /** Returns true if this owner holds a valid lease, so that no other node can own the partition. */
   hasLease(now: number = this.#context.clock.now()): boolean {
     if (now >= this.#leaseEnd) this.#shareLease();
@@ -479,6 +491,16 @@ export class Quorum {
     this.#watchers.add(check);
     check();
     return promise;
+  }
+
+  #nextChange(): Promise<void> {
+    return new Promise((resolve) => {
+      const wake = (): void => {
+        this.#watchers.delete(wake);
+        resolve();
+      };
+      this.#watchers.add(wake);
+    });
   }
 
   #changed(): void {

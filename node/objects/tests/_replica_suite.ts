@@ -112,6 +112,16 @@ const FACTS: Readonly<Record<string, (owners: Owners) => Promise<void>>> = {
     assertEquals(await two.seal(SECOND, true), OK);
     assertEquals(await load(two, SECOND, "k"), { db: "2", dc: "3" });
   },
+  async "tells only the owner of a partition without keys that it is empty"(
+    [one, two],
+  ) {
+    if (!one.isEmpty || !two.isEmpty) return;
+    assertEquals(await one.isEmpty(FIRST), true);
+    assertEquals(await two.isEmpty(SECOND), false);
+    await write(one, changeOf(FIRST, "k", [0, 0], 1, { da: "1" }));
+    await two.seal(SECOND, true);
+    assertEquals(await two.isEmpty(SECOND), false);
+  },
   async "fences an earlier owner"([one, two]) {
     await two.seal(SECOND, true);
     const above = { above: 2 };

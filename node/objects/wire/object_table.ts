@@ -24,6 +24,8 @@ import { Reader, Writer } from "../../wire/bytes.ts";
 
 /** Version of the encoded table. */
 const VERSION = 1;
+/** The replicas that a table names for each partition of a database. */
+const NONE: readonly string[] = [];
 
 /** The stages of a freeze, by their stored positions. */
 export const STAGES: readonly Freeze["stage"][] = [
@@ -55,16 +57,14 @@ export function writeTable(writer: Writer, table: ObjectTable): void {
   writer.u48(number);
   writer.u8(copies);
   // Partitions can name hosts that are no longer in the list.
-  const names = [
-    ...new Set([
-      ...hosts,
-      ...partitions.flatMap(({ owner, copies, next, last }) => [
-        ...[owner, last].filter((host) => host !== ""),
-        ...copies,
-        ...next ?? [],
-      ]),
-    ]),
-  ];
+  const named = new Set(hosts);
+  for (const { owner, copies, next, last } of partitions) {
+    if (owner !== "") named.add(owner);
+    if (last !== "") named.add(last);
+    if (copies.length === 0 && !next) continue;
+    for (const host of copies.concat(next ?? NONE)) named.add(host);
+  }
+  const names = [...named];
   // 0 is nobody.
   const numbers = new Map(names.map((name, i) => [name, i + 1]));
   const writeHosts = (hosts: readonly string[]): void => {
@@ -74,16 +74,14 @@ export function writeTable(writer: Writer, table: ObjectTable): void {
   writeNames(writer, names);
   writer.u16(hosts.length);
   writer.u16(partitions.length);
-  for (
-    const [n, { owner, epoch, copies, next, last }] of partitions.entries()
-  ) {
+  partitions.forEach(({ owner, epoch, copies, next, last }, n) => {
     const isHidden = owner !== "" && typeof table.labels?.marks[n] === "string";
     writer.number(numbers.get(owner) ?? 0);
     writer.number(epoch);
     writer.number(isHidden ? 0 : numbers.get(last) ?? 0);
     writeHosts(copies);
-    writeHosts(next ?? []);
-  }
+    writeHosts(next ?? NONE);
+  });
   const { minEpoch = 0, removed = [], freeze, served, labels } = table;
   const leaving = table.leaving?.filter((host) => hosts.includes(host)) ?? [];
   const hasMore = freeze || served || labels;
@@ -142,8 +140,10 @@ export function readTable(reader: Reader): ObjectTable {
     Array.from({ length: reader.u16() }, () => reader.text());
   const names = readNames();
   const nameOf = (): string => names[reader.number() - 1] ?? "";
-  const readHosts = (): string[] =>
-    Array.from({ length: reader.u8() }, () => nameOf());
+  const readHosts = (): readonly string[] => {
+    const length = reader.u8();
+    return length === 0 ? NONE : Array.from({ length }, nameOf);
+  };
   const hosts = names.slice(0, reader.u16());
   const partitions = Array.from(
     { length: reader.u16() },

@@ -153,6 +153,8 @@ export interface Replica {
   confirmAll?(terms: readonly Term[]): Promise<readonly Answer<true>[] | null>;
   /** Returns how long ago a question was asked whose answer also confirms this term, in ms, or `Infinity`. */
   ageOfLease?(term: Term): number;
+  /** Resolves to true if a sealed partition has no keys, and to false in doubt. Many questions cost as much as one. */
+  isEmpty?(term: Term): Promise<boolean>;
   /** Returns the head of a key. */
   head(term: Term, key: string): Promise<Answer<Head>>;
   /** Returns some rows of a version of a key: those after a name. There are no more if it is empty. */

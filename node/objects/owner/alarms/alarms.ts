@@ -259,6 +259,7 @@ export class Alarms {
 
   async #read(own: OwnedPartition): Promise<void> {
     this.#hasAll &&= isUnderTestClock();
+    if (await own.isEmpty()) return;
     // Reads of the same moment share a statement.
     const length = this.#lanes?.count ?? 1;
     const reads = await Promise.allSettled(
