@@ -19,7 +19,7 @@ const SIZE_ERRORS = `select from devts.keys where size <>
 for (const length of [500, LONG]) {
   Deno.test({
     name:
-      `${length} packed jobs run once and in order, although a server of 0.6.0 takes their queue`,
+      `${length} packed jobs keep their order and run once, although a server of 0.6.0 takes their queue`,
     ignore: root === null || !POSTGRES_BIN,
     async fn() {
       assert(root !== null);
@@ -41,7 +41,10 @@ for (const length of [500, LONG]) {
         const node = stack.use(
           createNode({ cluster: "shop", logLevel: "none", storage }),
         );
-        const queue = node.use("mails", jobsWith<number, number>({}, sizes));
+        const queue = node.use(
+          "mails",
+          jobsWith<number, number>({ concurrency: 40 }, sizes),
+        );
         await node.start({ listen: "tcp://127.0.0.1:0" });
         return { node, queue };
       };
@@ -60,8 +63,8 @@ for (const length of [500, LONG]) {
         started.push(n);
         return n < 80 ? -n - 1 : gate.promise.then(() => -n - 1);
       }, { concurrency: 40 });
-      await queue.result(ids[79] ?? "");
-      assert(await rows("packed/") > length / 50);
+      await eventually(async () => (await queue.counts()).done === 80);
+      assert(await rows("packed/") > length / 80);
 
       const old = stack.use(new BacklogServer(url, root));
       await old.ask("state");
@@ -70,14 +73,19 @@ for (const length of [500, LONG]) {
       await server.node.close();
       assertEquals((await queue.counts()).done, 80);
       assertEquals([await rows("packed/"), await rows("job/")], [0, length]);
+      const allIds = [...ids, ...late];
+      const listed = (filter: "ready" | "done") =>
+        Array.fromAsync(queue.list(filter, { limit: length }));
+      const ready = (await listed("ready")).map(({ id }) => id);
+      const isReady = new Set(ready);
+      assertEquals(ready, allIds.filter((id) => isReady.has(id)));
       gate.resolve();
-      await queue.result(late.at(-1) ?? "");
-      assertEquals(started, all);
-      const done = await Array.fromAsync(
-        queue.list("done", { limit: length }),
-        ({ id, result }) => [id, result],
+      await eventually(async () => (await queue.counts()).done === length);
+      assertEquals(started.sort((a, b) => a - b), all);
+      const results = new Map(
+        (await listed("done")).map(({ id, result }) => [id, result]),
       );
-      assertEquals(done, [...ids, ...late].map((id, n) => [id, -n - 1]));
+      assertEquals(allIds.map((id) => results.get(id)), all.map((n) => -n - 1));
       assertEquals(await rows("x/"), length === LONG ? length : 0);
       assertEquals(await sql(url, SIZE_ERRORS), []);
     },

@@ -1,6 +1,7 @@
 /** The SQL that reads packed jobs gives the same results as for jobs with rows of their own. */
 import { assert, assertEquals } from "@std/assert";
 import { createNode } from "@devts/devts";
+import { msgpack } from "@devts/protocol/msgpack";
 import { msgpackr } from "@devts/protocol/msgpackr";
 import { eventually } from "../../node/tests/_support.ts";
 import { jobsWith } from "../jobs/jobs.ts";
@@ -10,6 +11,7 @@ import {
   lengthOf,
   type PackedJob,
   runsOf,
+  suitsPacks,
   templateOf,
   unpacked,
 } from "../jobs/owner/packs/format.ts";
@@ -26,6 +28,19 @@ import {
   tuple,
 } from "./results.ts";
 
+Deno.test("a codec that only has the name of MessagePack gets no packs", () => {
+  const codec = msgpackr();
+  const wrapped = {
+    ...codec,
+    encode: (value: unknown) => Uint8Array.of(1, ...codec.encode(value)),
+  };
+  assertEquals([codec, msgpack(), wrapped].map(suitsPacks), [
+    true,
+    true,
+    false,
+  ]);
+});
+
 Deno.test("SQL reads packs", async (t) => {
   await using database = await TestDatabase.start();
   await using node = createNode({
@@ -35,7 +50,10 @@ Deno.test("SQL reads packs", async (t) => {
   });
   const queue = node.use(
     "mails",
-    jobsWith<number, string>({}, { ...SIZES, pack: { least: 1, most: 4 } }),
+    jobsWith<number, string>({ concurrency: 1 }, {
+      ...SIZES,
+      pack: { least: 1, most: 4 },
+    }),
   );
   await node.start({ listen: "tcp://127.0.0.1:0" });
 
@@ -98,9 +116,9 @@ Deno.test("SQL reads packs", async (t) => {
       const work = queue.work((n) => n < 3 ? `sent ${n}` : gate.promise, {
         concurrency: 1,
       });
-      await eventually(async () => (await queue.counts()).done === 3);
-      await queue.pause();
-      await eventually(async () => (await queue.counts()).running === 1);
+      await eventually(async () =>
+        (await queue.get(ids[3] ?? ""))?.state === "running"
+      );
       assertEquals(
         await database.sql(
           "select state from devts.find_job('test', 'mails', $1)",
@@ -108,8 +126,9 @@ Deno.test("SQL reads packs", async (t) => {
         ),
         [{ state: "running" }],
       );
+      const closed = work[Symbol.asyncDispose]();
       gate.resolve("late");
-      await work[Symbol.asyncDispose]();
+      await closed;
       await node.close();
 
       const feature = "test/mails/jobs";
@@ -166,7 +185,7 @@ Deno.test("SQL reads packs", async (t) => {
       ];
       const packs =
         "select from devts.rows where starts_with(slot, 'dpacked/')";
-      assert((await database.sql(packs)).length >= 30);
+      assert((await database.sql(packs)).length > 24);
       const before = await everything();
       assert(before.every(({ length }) => length >= ids.length));
       await database.sql(

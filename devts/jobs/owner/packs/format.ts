@@ -62,6 +62,15 @@ export function templateOf(codec: Codec, job: JobRow): Template {
   );
 }
 
+/** Returns true if SQL can unpack what a codec writes. A codec of the application may sort fields, or wrap MessagePack. */
+export function suitsPacks(codec: Codec): boolean {
+  if (codec.name !== "msgpack") return false;
+  const probe = codec.encode([{ result: null, data: null, number: 0 }]);
+  const text = String.fromCharCode(...probe);
+  return text.startsWith("\x91") &&
+    text.endsWith("\xa6result\xc0\xa4data\xc0\xa6number\0");
+}
+
 function readTemplate(codec: Codec, bytes: Uint8Array): Template {
   // Only a queue writes these rows.
   return { row: codec.decode(bytes) as JobRow, bytes };
