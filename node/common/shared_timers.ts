@@ -53,7 +53,7 @@ class SharedTimers implements PeriodicTimers {
 
   after(interval: number, callback: () => void): () => void {
     const due = this.next(interval);
-    const round = this.#rounds.get(due) ?? this.#begin(due);
+    const round = this.#rounds.get(due) ?? this.#begin(due, interval);
     const entry = { callback };
     round.waiting.add(entry);
     return () => {
@@ -64,7 +64,7 @@ class SharedTimers implements PeriodicTimers {
     };
   }
 
-  #begin(due: number): Round {
+  #begin(due: number, interval: number): Round {
     const waiting: Round["waiting"] = new Set();
     const fire = (): void => {
       try {
@@ -77,7 +77,8 @@ class SharedTimers implements PeriodicTimers {
         if (waiting.size > 0) this.#clock.after(0, fire);
       }
     };
-    const delay = Math.max(0, due - this.#clock.now());
+    // Fake timers may run ahead of `now`.
+    const delay = Math.min(interval, Math.max(0, due - this.#clock.now()));
     // The timer must not pass the request of one feature on to the others.
     const cancel = outsideRequest(() =>
       this.#clock.after(delay, () => {

@@ -6,12 +6,14 @@ import { sharedTimers } from "./shared_timers.ts";
 /** Timers that fire when the test says so. */
 class ManualTimers {
   readonly pending = new Set<() => void>();
+  readonly delays: number[] = [];
 
   now(): number {
     return 0;
   }
 
-  after(_: number, callback: () => void): () => void {
+  after(delay: number, callback: () => void): () => void {
+    this.delays.push(delay);
     this.pending.add(callback);
     return () => void this.pending.delete(callback);
   }
@@ -22,6 +24,15 @@ class ManualTimers {
     for (const callback of due) callback();
   }
 }
+
+Deno.test("an interval does not grow if timers fire while the time stands still", () => {
+  const clock = new ManualTimers();
+  const repeat = (): void => void sharedTimers(clock).after(100, repeat);
+  repeat();
+  clock.fire();
+  clock.fire();
+  assertEquals(clock.delays, [100, 100, 100]);
+});
 
 Deno.test("periodic work runs at the multiples of its interval", async () => {
   const clock = new VirtualClock();

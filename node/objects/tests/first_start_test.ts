@@ -8,6 +8,7 @@ import {
 } from "@std/assert";
 import { importMutant } from "../../coordination/tests/_mutant.ts";
 import { MemoryDatabase } from "../../database/_memory.ts";
+import type { DatabaseBackend } from "../../database/backend.ts";
 import { databaseStorage } from "../../database/connection.ts";
 import { pass, passFor, passUntil } from "../../tests/_support.ts";
 import { virtualWorld, type World } from "../../tests/_world.ts";
@@ -25,13 +26,15 @@ interface Timer extends KeyedObject {
 class Servers {
   fired = 0;
   alarmReads = 0;
+  /** The instance of the database, as the last server knows it. */
+  instance: DatabaseBackend["instance"] | undefined;
   readonly #world: World;
-  readonly #database: MemoryDatabase;
+  readonly database: MemoryDatabase;
   readonly #parts: typeof PARTS;
 
   constructor(world: World, parts: typeof PARTS) {
     this.#world = world;
-    this.#database = new MemoryDatabase(world.clock, 1);
+    this.database = new MemoryDatabase(world.clock, 1);
     this.#parts = parts;
   }
 
@@ -41,7 +44,8 @@ class Servers {
     { isCallOnly = false, isStuck = false } = {},
   ): Promise<() => Objects<Timer>> {
     const storage = databaseStorage("test", (context) => {
-      const backend = this.#database.connect(context);
+      const backend = this.database.connect(context);
+      this.instance = backend.instance;
       const { replica, registers } = backend;
       backend.replica = (...args) => {
         const own = replica(...args);
@@ -169,5 +173,25 @@ rule(
     (await servers.start("b"))();
     await pass(clock, 5_000);
     assertEquals(servers.fired, 1);
+  },
+);
+
+rule(
+  "a server that has joined later passes a loss on to all its features",
+  ["ownership.ts", "if (slot) slot.takenAt", "slot.takenAt"],
+  async (servers, { clock }) => {
+    await servers.untilOwner((await servers.start("a"))());
+    const timers = (await servers.start("b"))();
+    await passUntil(clock, () => timers.counters.ownedPartitions > 0);
+    const earlier = servers.database.contents.copy();
+    await pass(clock, 3_000);
+    let isTold = false;
+    servers.instance?.follow(
+      (hasLost) => isTold ||= hasLost,
+      new AbortController().signal,
+    );
+    servers.database.contents = earlier;
+    await pass(clock, 3_000);
+    assertEquals(isTold, true);
   },
 );
