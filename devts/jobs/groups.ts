@@ -97,10 +97,18 @@ function itemsIn<T extends { readonly id: string }>(
     items.push(first);
     let [at, end] = [0, 0];
     for (const length of lengths) {
+      if (!Number.isInteger(length) || length < 0) throw malformed();
       const id = ids.slice(at, at += first.id.length);
       const own = length > 0 ? bytes.subarray(end, end += length) : NO_BYTES;
       items.push(itemOf(first, id, own));
     }
+    if (at !== ids.length || end !== bytes.length) throw malformed();
   }
   return items;
+}
+
+function malformed(): TypeError {
+  return new TypeError(
+    "Cannot read a group of jobs: its lengths do not match its ids and bytes",
+  );
 }

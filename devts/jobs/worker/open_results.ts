@@ -34,8 +34,6 @@ const ASK_TIMEOUT = 10_000;
 const ANNOUNCED_AFTER = 500;
 /** Time after which results that the queue has not stored are sent to other nodes, in ms. */
 const SHARE_AFTER = 20;
-/** Number of results of short jobs that add 1 ms to that time. A healthy queue needs it for a large call. */
-const RESULTS_PER_MS = 10;
 /** Time for which other nodes keep results after the queue has everything, in ms. */
 const FORGET_AFTER = 1_000;
 
@@ -188,9 +186,9 @@ export class ResultShare {
     this.#context = context;
   }
 
-  /** Waits for an answer of the queue, which the worker calls now with the results of `count` short jobs. */
-  start(count = 0): void {
-    this.#plan(SHARE_AFTER + Math.floor(count / RESULTS_PER_MS), true);
+  /** Waits for an answer of the queue, which the worker calls now. */
+  start(): void {
+    this.#plan(SHARE_AFTER, true);
   }
 
   /** Notes that a result has to wait for the next call. It is sent at once if it was expensive, or the queue slow. */

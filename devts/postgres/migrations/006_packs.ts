@@ -1,6 +1,6 @@
 /**
- * The part of schema version 6 for jobs that share a row: see `devts/jobs/owner/packs/README.md`. Only an owner that
- * knows such packs sees them. The view, backups and servers of 0.6.0 get a row for each job.
+ * The part of schema version 6 for jobs that share a row: see `devts/jobs/owner/packs/README.md`. The view `jobs`,
+ * backups and servers of 0.6.0 get a row for each job.
  */
 import { IN_OUTBOX, QUEUES, storedJobs } from "./003_jobs.ts";
 import type { Part } from "./part.ts";
