@@ -2,8 +2,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { createNode } from "@devts/devts";
 import { postgres } from "@devts/devts/storage/postgres";
-import { jobsWith } from "../devts/jobs/jobs.ts";
-import { SIZES } from "../devts/jobs/owner/sizes.ts";
+import { jobsWith, SIZES } from "../devts/jobs/tests/_internals.ts";
 import { Postgres, POSTGRES_BIN, sql } from "../devts/postgres/_server.ts";
 import { eventually } from "../node/tests/_support.ts";
 import { BacklogServer } from "./harness/backlog_server.ts";

@@ -2,20 +2,10 @@
  * Many similar tasks or results in a message. To encode the fields of each one would cost more than a short job takes.
  * So neighbours that differ only in their ids and their bytes travel as one group.
  */
-import type { Outcome, Result, Task } from "./messages.ts";
+import type { Group, Outcome, Result, Task } from "./messages.ts";
 
 /** Number of results from which they travel in groups. */
 export const MANY = 16;
-
-/** An item, and the others that have its fields and ids of the same length. */
-export type Group<T> =
-  | readonly [first: T]
-  | readonly [
-    first: T,
-    ids: string,
-    lengths: readonly number[],
-    bytes: Uint8Array,
-  ];
 
 const NO_BYTES = new Uint8Array();
 

@@ -34,7 +34,7 @@ import {
   remoteMethods,
 } from "./api/keyed_object.ts";
 import type { LeaseClock } from "../common/lease_clock.ts";
-import { pulseOf } from "../common/pulse.ts";
+import { pulseOf } from "../behaviours/pulse.ts";
 import { OwnerMonitor } from "./client/owner_monitor.ts";
 import { ServerMonitor } from "./client/server_monitor.ts";
 import { MemoryBudget, sharedBudgetOf } from "./owner/memory/memory_budget.ts";

@@ -11,7 +11,7 @@ import {
 import { type NewJob, rowOf } from "../messages.ts";
 import { JOB, QUEUE_KEY } from "../rows.ts";
 import { decodeJob } from "./entry.ts";
-import { TOTALS, totalsOf } from "./long/index_rows.ts";
+import { TOTALS, totalsOf } from "./index_rows.ts";
 
 /** Name of the row with the highest number of a job. Only a restore reads it. */
 const LAST = "last";

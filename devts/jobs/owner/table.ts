@@ -15,7 +15,7 @@ import {
 import { JobList } from "./job_list.ts";
 import { Keys, type KeysContext } from "./keys.ts";
 import { Limits } from "./limits.ts";
-import { COMPLETE, KEY, OUTDATED } from "./long/index_rows.ts";
+import { COMPLETE, KEY, OUTDATED } from "./index_rows.ts";
 import type { Indexes } from "./long/indexes.ts";
 import { Horizon } from "./order.ts";
 import { packOf } from "../ids.ts";

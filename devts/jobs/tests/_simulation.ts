@@ -9,7 +9,7 @@ import { seededRandom } from "@devts/routing/testing";
 import { DatabaseCluster, type QueueParts } from "./_database_cluster.ts";
 import { FILTERS } from "../options.ts";
 import { readEntry } from "../owner/entry.ts";
-import { TOTALS, totalsOf } from "../owner/long/index_rows.ts";
+import { TOTALS, totalsOf } from "../owner/index_rows.ts";
 import { groupOf } from "../owner/long/indexes.ts";
 import { unpacked } from "../owner/packs/format.ts";
 import { JOB, PACK } from "../rows.ts";

@@ -3,11 +3,7 @@ import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { inspect } from "@devts/devts/inspect";
 import { jobsWith } from "../../jobs/jobs.ts";
 import { JobError, type Jobs, jobs } from "../../jobs/mod.ts";
-import {
-  handledOf,
-  TOTALS,
-  totalsOf,
-} from "../../jobs/owner/long/index_rows.ts";
+import { handledOf, TOTALS, totalsOf } from "../../jobs/owner/index_rows.ts";
 import { DatabaseCluster, TINY } from "../../jobs/tests/_database_cluster.ts";
 import { type Step, type Workflow, workflow } from "../mod.ts";
 import { testRule } from "./_faults.ts";

@@ -24,7 +24,7 @@ import { hasFilter } from "../table.ts";
 import type { CacheContext, CachedQueue } from "./cached_queue.ts";
 import { buildIndexes, dropIndexes } from "./conversion.ts";
 import { evict } from "./eviction.ts";
-import { DUE, KEY, laneOf, listOf, TURN, WAKE } from "./index_rows.ts";
+import { DUE, KEY, laneOf, listOf, TURN, WAKE } from "../index_rows.ts";
 import { type Found, readList, readOldest } from "./lists.ts";
 import { childrenIn } from "../children.ts";
 import { newJobs, type Touched, touchedBy } from "./needs.ts";

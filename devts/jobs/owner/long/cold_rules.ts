@@ -18,7 +18,7 @@ import type { KeyRow } from "../key.ts";
 import { maxInMemory, weightOf } from "../limits.ts";
 import { packOf } from "../../ids.ts";
 import { unpacked } from "../packs/format.ts";
-import { INDEX, KEY, TOTALS, totalsOf } from "./index_rows.ts";
+import { INDEX, KEY, TOTALS, totalsOf } from "../index_rows.ts";
 import { Indexes, type IndexesContext } from "./indexes.ts";
 
 const NO_STATE: KeyRow = {

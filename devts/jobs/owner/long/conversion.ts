@@ -1,7 +1,7 @@
 /** Turns a short queue into a long one, and back. It answers calls meanwhile. */
 import { MovedError } from "@devts/node/objects/internal";
 import type { CacheContext, CachedQueue } from "./cached_queue.ts";
-import { KEY } from "./index_rows.ts";
+import { KEY } from "../index_rows.ts";
 import { Indexes } from "./indexes.ts";
 
 /** Number of further jobs that a commit indexes for each one that was added. None is evicted before the end. */

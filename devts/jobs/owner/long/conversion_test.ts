@@ -1,7 +1,7 @@
 import { assert } from "@std/assert";
 import { jobsWith } from "../../jobs.ts";
 import { DatabaseCluster, TINY } from "../../tests/_database_cluster.ts";
-import { positionOf, TURN } from "./index_rows.ts";
+import { positionOf, TURN } from "../index_rows.ts";
 
 Deno.test("a queue becomes long before a stream of adds has doubled it", async () => {
   const sizes = { ...TINY, longOpen: 600, longWeight: Infinity };

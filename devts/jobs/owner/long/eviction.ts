@@ -6,7 +6,7 @@ import { BY_WAKE } from "../keys.ts";
 import { BY_DUE, BY_TURN, type Sorting } from "../order.ts";
 import { JOB_WEIGHT, SUSPECT_WINDOWS } from "../sizes.ts";
 import type { JobTable } from "../table.ts";
-import { INDEX } from "./index_rows.ts";
+import { INDEX } from "../index_rows.ts";
 
 const BY_NUMBER: Omit<Sorting<Entry>, "has"> = {
   rankOf: () => 0,

@@ -23,7 +23,7 @@ import {
   TOTALS,
   type Totals,
   WAKE,
-} from "./index_rows.ts";
+} from "../index_rows.ts";
 
 /** Ends the `keyRules` of an owner with `fair`. Any other owner, also one of 0.6.0, replaces them. */
 const FAIR = ",fair";

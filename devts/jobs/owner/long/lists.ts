@@ -10,7 +10,7 @@ import {
   nameAt,
   positionOf,
   SINCE,
-} from "./index_rows.ts";
+} from "../index_rows.ts";
 import type { Reader } from "./reader.ts";
 
 /** Number of pages that one call skips of an offset. Other calls wait meanwhile. */

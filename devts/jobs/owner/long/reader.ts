@@ -6,7 +6,7 @@ import type { Horizon } from "../order.ts";
 import { type IndexPage, IndexPages } from "../packs/run_rows.ts";
 import type { JobTable, TableContext } from "../table.ts";
 import { rowsOfKey } from "./cold_rules.ts";
-import { nameAt, positionOf } from "./index_rows.ts";
+import { nameAt, positionOf } from "../index_rows.ts";
 
 /** Number of rows in the first read of an order. Each further one doubles it, until an eviction undoes a read. */
 export const FIRST_READ = 8;

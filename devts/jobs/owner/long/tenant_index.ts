@@ -16,7 +16,7 @@ import {
   TENANT,
   tenantIn,
   turnsOf,
-} from "./index_rows.ts";
+} from "../index_rows.ts";
 import type { Indexes } from "./indexes.ts";
 import { readList } from "./lists.ts";
 import { FIRST_READ, type Reader, type Unread } from "./reader.ts";

@@ -5,7 +5,7 @@
 import type { ColdPage, ColdRange } from "@devts/node/objects/internal";
 import type { Codec } from "@devts/protocol";
 import { HALF } from "../../ids.ts";
-import { listOf, nameAt, positionOf, TURN } from "../long/index_rows.ts";
+import { listOf, nameAt, positionOf, TURN } from "../index_rows.ts";
 import {
   halvesOf,
   idsOf,

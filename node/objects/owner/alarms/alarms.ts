@@ -10,7 +10,7 @@ import { pause } from "@devts/routing/clock";
 import TinyQueue from "tinyqueue";
 import { backoff } from "@devts/routing/internal";
 import type { Scope } from "../../../behaviours/scope.ts";
-import { type Pulse, pulseOf } from "../../../common/pulse.ts";
+import { type Pulse, pulseOf } from "../../../behaviours/pulse.ts";
 import { followInTests, isUnderTestClock } from "../../../common/timed_work.ts";
 import { OutageError } from "../../replication/quorum.ts";
 import type { ExchangeEvents } from "../../peers/exchange.ts";

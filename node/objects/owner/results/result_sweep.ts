@@ -8,7 +8,7 @@
 import { pause } from "@devts/routing/clock";
 import type { Scope } from "../../../behaviours/scope.ts";
 import { inParallel } from "../../../common/in_parallel.ts";
-import { pulseOf } from "../../../common/pulse.ts";
+import { pulseOf } from "../../../behaviours/pulse.ts";
 import { MovedError, OutageError } from "../../replication/quorum.ts";
 import type { KeysWithResults } from "../../wire/replica.ts";
 

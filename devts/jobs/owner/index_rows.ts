@@ -20,9 +20,9 @@
  */
 import { partitionOf } from "@devts/node/objects/internal";
 import type { Codec } from "@devts/protocol";
-import type { JobFilter } from "../../types.ts";
-import type { Entry, JobBytes, Place } from "../entry.ts";
-import { BY_TURN, type Position } from "../order.ts";
+import type { JobFilter } from "../types.ts";
+import type { Entry, JobBytes, Place } from "./entry.ts";
+import { BY_TURN, type Position } from "./order.ts";
 
 /** Prefixes of row names. */
 export const INDEX = "x/";

@@ -2,9 +2,9 @@
  * A feature without work still needs to know the time, and that the time of day was set or the machine has slept. The
  * **pulse** reads the clocks once a second for all features of a node, so that none needs a loop for that.
  */
-import { perNode } from "../behaviours/scope_internals.ts";
-import { LeaseClock, type SystemClocks } from "./lease_clock.ts";
-import { sharedTimers } from "./shared_timers.ts";
+import { perNode } from "./scope_internals.ts";
+import { LeaseClock, type SystemClocks } from "../common/lease_clock.ts";
+import { sharedTimers } from "../common/shared_timers.ts";
 
 /** Interval of the beats, in ms. */
 export const PULSE = 1_000;
