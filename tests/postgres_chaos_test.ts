@@ -176,12 +176,14 @@ Deno.test({
     await using database = await Postgres.start(CARELESS);
     await using fleet = new Fleet(database.url);
     await fleet.start();
-    await plant(
-      database.url,
-      "call",
-      "set local synchronous_commit = on",
-      "null",
-    );
+    for (const name of ["call", "shortcut"]) {
+      await plant(
+        database.url,
+        name,
+        "set local synchronous_commit = on",
+        "null",
+      );
+    }
     await sql(database.url, "checkpoint");
     fleet.load();
     await fleet.progress();

@@ -223,6 +223,7 @@ Deno.test("a shortcut", async (test) => {
         execute replace(pg_get_functiondef('shortcut'::regproc), removed, 'true');
         execute change;
         execute 'select shortcut($1[1], $1[2], $1[3])' into result using args;
+        assert current_setting('synchronous_commit') = 'on';
         raise sqlstate 'ZZ001';
       exception when sqlstate 'ZZ001' then null; end $$`,
     );
@@ -234,7 +235,7 @@ Deno.test("a shortcut", async (test) => {
           values,
         ]),
       );
-    assert(await repeat("select"));
+    assert(await repeat("set local synchronous_commit = off"));
     for (const [change, check] of RULES) {
       assertEquals(await repeat(change), null, change);
       assertNotEquals(await repeat(change, check), null, check);

@@ -9,6 +9,7 @@
  */
 import assert from "node:assert/strict";
 import process from "node:process";
+import { setImmediate } from "node:timers/promises";
 import type { Settings, Tx } from "./_libraries.ts";
 import { type Call, type Trial, until } from "./_trial.ts";
 
@@ -102,8 +103,9 @@ async function failUnawaited(
   if (how === "abort") await call.abort();
   else other.reject(new Error("undone"));
   await until(() => isCleanedUp);
-  // The runtime reports the rejections meanwhile.
+  // The runtime reports the rejections meanwhile. A statement of PGlite alone takes no turn of the event loop.
   await trial.sql("select");
+  await setImmediate();
   other.resolve();
   for (const one of started) await assert.rejects(async () => await one);
 }
