@@ -1,6 +1,5 @@
 /** The jobs of a queue that are in memory: by id, by status, by turn and by worker. */
 import type { KeyStore } from "@devts/node/objects/internal";
-import type { Codec } from "@devts/protocol";
 import { AbortedAttempts } from "./aborted_attempts.ts";
 import { CLOCK_STEP } from "./clock_steps.ts";
 import {
@@ -40,7 +39,6 @@ import { type Assignment, Workers } from "./worker_table.ts";
 
 /** Options of a {@linkcode JobTable}. */
 export interface TableContext extends KeysContext, PacksContext {
-  readonly codec: Codec;
   /** Returns a monotonic time in ms. */
   readonly now: () => number;
   readonly warn: (message: string) => void;
