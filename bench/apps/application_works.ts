@@ -15,7 +15,7 @@ import type { Work } from "./work.ts";
 const QUEUE = "application";
 const TITLE = "job over 20 queues, 64 callers";
 /** Time in which servers spread their partitions after a start, in ms. */
-const SPREAD = 5_000;
+const SPREAD = 8_000;
 /** Time between the exit of a server and the start of the next one, in ms. */
 const STEP = 1_000;
 
