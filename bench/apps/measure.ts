@@ -1,14 +1,11 @@
 /** Runs one workload of `bench:apps` on the setups of a group, in alternating turns. */
-import { fitting, median } from "../figures.ts";
+import { median } from "../figures.ts";
 import { cpuOfTree } from "../processes.ts";
 import { pause } from "../serve.ts";
 import type { Running } from "./setups.ts";
-import type { Run, Turn, Work } from "./work.ts";
+import { WarmUp } from "./warm_up.ts";
+import type { Turn, Work } from "./work.ts";
 
-/** Time after which a warm-up ends early, in ms. */
-const WARM_UP = 12_000;
-/** Number of parts of a warm-up. */
-const PARTS = 12;
 /** Time in which a new cluster settles, in ms. */
 const SETTLE = 30_000;
 
@@ -49,7 +46,8 @@ export async function measure(
     [...setups].map(async ([setup, running]) => {
       const run = await work.prepare(running, stack, setup);
       const done: Turn[] = [];
-      return { setup, running, run, done, count: 0, warmUp: 0 };
+      const warmUp = new WarmUp(work, run, plan.seconds);
+      return { setup, running, run, done, warmUp };
     }),
   );
   const each = async (
@@ -60,16 +58,15 @@ export async function measure(
     else for (const entrant of order) await step(entrant);
   };
   if (work.settles) await pause(SETTLE * Math.min(1, plan.seconds));
-  await each(async (entrant) => {
-    const begin = performance.now();
-    entrant.count = await warmUp(work, entrant.run, plan.seconds);
-    entrant.warmUp = (performance.now() - begin) / 1_000;
-  });
+  // The warm-up has turns too, as a process that has waited for all others is cold again.
+  while (entrants.some(({ warmUp }) => !warmUp.isDone)) {
+    await each(({ warmUp }) => warmUp.next());
+  }
   // CPU time also counts between a setup's turns, so that work which it defers is included.
   const before = entrants.map(({ running }) => cpuTimes(running));
   for (let turn = 0; turn < turns; turn++) {
     await each(
-      async ({ running, run, count, done }) => {
+      async ({ running, run, warmUp: { count }, done }) => {
         const start = cpuTimes(running);
         const result = await run(count);
         done.push({ cpu: cpuSince(start, running), ...result });
@@ -77,7 +74,8 @@ export async function measure(
       turn % 2 ? entrants.toReversed() : entrants,
     );
   }
-  return entrants.map(({ setup, running, done, count, warmUp }, i) => {
+  return entrants.map(({ setup, running, done, warmUp }, i) => {
+    const { count } = warmUp;
     // A single caller defers little, and the idle time between its turns would weigh too much.
     const times = work.figure === "latency" || running.servers.length === 0
       ? [0, 1].map((at) =>
@@ -93,26 +91,10 @@ export async function measure(
       latency: median(done.map(({ latency = NaN }) => latency)),
       cpu: servers + databases,
       databaseCpu: databases,
-      warmUp,
+      warmUp: warmUp.time / 1_000,
       note: done.at(-1)?.note ?? running.note ?? running.postgres?.note ?? "",
     };
   });
-}
-
-/** Runs a workload until its code is optimized. Returns the number of operations for a turn. */
-async function warmUp(work: Work, run: Run, seconds: number): Promise<number> {
-  // Short turns are for trying things out.
-  const scale = Math.min(1, seconds);
-  const parts = work.size
-    ? work.warmUp * scale / work.size
-    : Math.min(PARTS, work.warmUp);
-  const count = work.size ?? Math.ceil(work.warmUp * scale / parts);
-  const end = performance.now() + (work.warmUpTime ?? WARM_UP) * scale;
-  let rate = NaN;
-  for (let part = 0; part < parts && performance.now() < end; part++) {
-    rate = 1_000 * count / ((await run(count)).time ?? NaN);
-  }
-  return work.size ?? fitting(work.pace ?? rate, 1_000 * seconds);
 }
 
 function cpuSince(start: readonly number[], running: Running): number[] {
