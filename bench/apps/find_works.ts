@@ -7,7 +7,7 @@ import type { Work } from "./work.ts";
 export const FIND_WORKS: readonly Work[] = [
   {
     name: "find",
-    title: "page of 50 out of 10,000 orders, one caller",
+    title: "find 50 of 10,000 orders, one caller",
     figure: "latency",
     groups: ["postgres"],
     warmUp: 1_800,

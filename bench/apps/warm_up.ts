@@ -2,7 +2,7 @@
 import { fitting } from "../figures.ts";
 import type { Run, Work } from "./work.ts";
 
-/** Time into which a slow setup fits its warm-up, in ms. */
+/** Default of {@linkcode Work.warmUpTime}. */
 const LIMIT = 12_000;
 /** Number of parts of a warm-up. */
 const PARTS = 12;

@@ -32,7 +32,7 @@ export interface Work {
   readonly maxTurns?: number;
   /** Number of operations until the code is optimized. */
   readonly warmUp: number;
-  /** Time into which a slow setup fits its warm-up, in ms. */
+  /** Time into which a slow setup fits its warm-up, in ms. It does not apply with `size`. */
   readonly warmUpTime?: number;
   /** `true` if it waits until the work that follows a start is over, such as spreading the keys. */
   readonly settles?: boolean;

@@ -50,7 +50,7 @@ export const WORKFLOW_WORKS: readonly Work[] = [
 function family(order: string, how: string): Work {
   return {
     name: `children-${order}`,
-    title: `workflow with 10 children ${how}, 64 at a time`,
+    title: `10 children ${how}, 64 at a time`,
     figure: "CPU",
     groups: ["postgres"],
     warmUp: 600,
