@@ -1,26 +1,24 @@
 import { assertEquals } from "@std/assert";
 import { publishedMembers, ROOT } from "./members.ts";
+import { subpaths } from "./subpaths.ts";
 
 Deno.test("@devts/devts has each entry of the other packages as a subpath", async () => {
   const members = await publishedMembers();
   const entries = members.find(({ name }) => name === "@devts/devts")?.exports;
-  for (const { name, exports } of members) {
-    if (name === "@devts/devts") continue;
-    for (const entry of exports.keys()) {
-      const specifier = name + entry.slice(1);
-      // Entries of @devts/node have no prefix: "@devts/devts/state".
-      const path = specifier.replace(/^@devts\/(?:node\/)?/, "");
-      if (entry.endsWith("/internal")) continue;
-      // `mod.ts` and `devts/testing/mod.ts` export these, and more.
-      if (path === "node" || path === "testing") continue;
-      const file = `./devts/exports/${path}.ts`;
-      assertEquals(entries?.get(`./${path}`), file);
-      assertEquals(
-        await Deno.readTextFile(new URL(file, ROOT)),
-        `export * from "${specifier}";\n`,
-      );
+  for (const path of (await subpaths()).keys()) {
+    assertEquals(entries?.get(`./${path}`), `./devts/exports/${path}.ts`);
+  }
+});
+
+Deno.test("each entry has a module comment", async () => {
+  const missing: string[] = [];
+  for (const { name, folder, exports } of await publishedMembers()) {
+    for (const [entry, file] of exports) {
+      const source = await Deno.readTextFile(new URL(file, folder));
+      if (!source.includes(" * @module")) missing.push(name + entry.slice(1));
     }
   }
+  assertEquals(missing, []);
 });
 
 Deno.test("package.json has the name and version of deno.json", async () => {

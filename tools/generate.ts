@@ -1,5 +1,5 @@
 /**
- * Bundles the scripts that servers send to browsers into string constants: `deno task generate`.
+ * `deno task generate` writes `devts/exports/`, and bundles the scripts for browsers into string constants.
  *
  * A string survives whatever bundles the server, while the text of a function does not. The results are
  * committed, as a checkout and JSR have no build step. The lockfile pins esbuild and Preact, so they are the same everywhere.
@@ -11,6 +11,7 @@ import { build, type BuildOptions, stop } from "esbuild";
 // The import makes Deno download the package.
 import "preact";
 import { ROOT } from "./members.ts";
+import { subpaths } from "./subpaths.ts";
 
 interface Script {
   readonly path: string;
@@ -58,6 +59,9 @@ export async function generatedFiles(): Promise<Map<string, string>> {
     for (const script of SCRIPTS) files.set(script.path, await textOf(script));
   } finally {
     await stop();
+  }
+  for (const [path, text] of await subpaths()) {
+    files.set(`devts/exports/${path}.ts`, text);
   }
   return files;
 }

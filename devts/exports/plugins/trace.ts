@@ -1,1 +1,7 @@
+/**
+ * Logs each message of a link.
+ *
+ * @module
+ */
+// Written by `deno task generate`.
 export * from "@devts/plugins/trace";

@@ -1,1 +1,7 @@
+/**
+ * Messages over TCP: addresses are `tcp://host:port`.
+ *
+ * @module
+ */
+// Written by `deno task generate`.
 export * from "@devts/transport/tcp";
