@@ -1,6 +1,8 @@
 /**
  * A durable queue of jobs, with retries, priorities and schedules.
  *
+ * Define one with `define.jobs`. {@linkcode Jobs} has the methods of its handle.
+ *
  * @module
  */
 export { jobs } from "./jobs.ts";

@@ -29,7 +29,7 @@ export interface Rate {
   readonly window: number;
 }
 
-/** Options of {@linkcode jobs}. Pass the same ones on all nodes: a node whose options differ logs a warning. */
+/** Options of a queue. Pass the same ones on all nodes. */
 export interface JobsOptions extends ObjectsOptions {
   /**
    * Maximum number of jobs that run at the same time, on all nodes together.
@@ -74,7 +74,7 @@ export interface JobsOptions extends ObjectsOptions {
    * Time limit of an attempt, in ms. Afterwards its signal aborts, it counts as an error, and its slot and key
    * are free, even if the handler never returns.
    *
-   * @default {Infinity}
+   * @default {600_000 in a definition, otherwise Infinity}
    */
   readonly runTimeout?: number;
   /**
@@ -85,7 +85,7 @@ export interface JobsOptions extends ObjectsOptions {
    */
   readonly lease?: number;
   /**
-   * Level at which the log reports an attempt that is retried after an error, or repeated after a crash. Pass `"info"` if
+   * Level at which the server log reports an attempt that is retried after an error, or repeated after a crash. Pass `"info"` if
    * a second attempt does no harm, as with `once`.
    *
    * @default {"warn"}
@@ -202,7 +202,7 @@ export interface JobSchedule<T> extends Required<ScheduleOptions<T>> {
 
 /** Context of a job, which its handler gets beside the data. */
 export interface JobContext {
-  /** Id of the job: the same for all its attempts, so that it can be an idempotency key. */
+  /** Id of the job. A later job can reuse it, so use {@linkcode JobIdentity.identity} as an idempotency key. */
   readonly id: string;
   /** Key of the job, or an empty string. */
   readonly key: string;
@@ -222,6 +222,14 @@ export interface JobContext {
   /**
    * Reports data for those who look at the job. It is not stored.
    *
+   * @example
+   * ```ts ignore
+   * const imports = define.jobs("imports", (rows: number, { progress }) => {
+   *   for (let row = 1; row <= rows; row++) progress({ row, rows });
+   * });
+   * await app.imports.result(await app.imports.add(3));
+   * ```
+   *
    * @throws {RangeError} If it takes more than 500 bytes.
    */
   progress(value: unknown): void;
@@ -232,6 +240,14 @@ export declare abstract class JobIdentity {
   /**
    * A UUID for deduplication in other systems. It stays the same through retries, `update` and restores. Unlike `id`,
    * no other job has it: not one that replaces this job, and not one of another queue.
+   *
+   * @example
+   * ```ts ignore
+   * const charges = define.jobs("charges", (cents: number, { identity }) => {
+   *   console.log({ cents, idempotencyKey: identity });
+   * });
+   * await app.charges.result(await app.charges.add(250));
+   * ```
    */
   get identity(): string;
 }
@@ -286,7 +302,7 @@ export interface Job<T, R> {
   readonly priority: number;
   /** Its `group`, if it has one. */
   readonly group?: string;
-  /** Data of the job; `null` once it is done. */
+  /** Data of the job; `null` when it is done. */
   readonly data: T | null;
   /** Result of the handler, or `null`. */
   readonly result: R | null;
@@ -319,21 +335,32 @@ export interface QueueStats extends Readonly<Record<JobStatus, number>> {
 }
 
 /**
- * A queue of jobs that all nodes share.
+ * A queue of jobs that all nodes share. `mount` returns one for each `define.jobs`.
+ *
+ * @example
+ * ```ts ignore
+ * const mails = define.jobs("mails", (to: string) => `sent to ${to}`);
+ * await app.mails.add("ada");
+ * ```
  *
  * @typeParam T Data of a job.
  * @typeParam R Result of a handler.
  * @typeParam S That result as it is stored.
  */
 export interface Jobs<T, R, S = R> {
-  /** Name of the queue, as passed to `node.use`. */
+  /** Name of the queue. */
   readonly name: string;
   /** The counters of the objects behind the queue. */
   readonly counters: ObjectCounters;
-  /** Resolves once there are enough nodes to store jobs. */
+  /** Resolves when there are enough nodes to store jobs. */
   readonly ready: Promise<void>;
   /**
-   * Adds a job, and resolves to its id once it is committed.
+   * Adds a job, and resolves to its id when it is committed.
+   *
+   * @example
+   * ```ts ignore
+   * await app.mails.add("ada", { id: "welcome-ada", delay: 60_000 });
+   * ```
    *
    * @throws {JobError} If the queue is full. While no server runs, a node with `callOnly` cannot know that.
    */
@@ -342,6 +369,14 @@ export interface Jobs<T, R, S = R> {
    * Adds the jobs of an async iterable, such as a cursor, in order and in constant memory. Resolves to their number.
    * If the source throws, or an item is invalid, all earlier ones are added first. A failure closes the source. Only
    * a transaction makes the call atomic; an open cursor must not occupy its connection.
+   *
+   * @example
+   * ```ts ignore
+   * async function* recipients() {
+   *   for (const to of ["ada", "bob"]) yield { id: `news-${to}`, data: to };
+   * }
+   * console.log(await app.mails.addMany(recipients())); // prints 2
+   * ```
    *
    * @throws {JobError} If the queue is full. Its `id` is that of the first job that was not added.
    */
@@ -357,36 +392,112 @@ export interface Jobs<T, R, S = R> {
    * An array is checked before any job is added. So are the first 100,000 jobs or 64 MiB of another iterable, such
    * as a generator. The rest is read like an async iterable, and only the ids stay in memory.
    *
+   * On PostgreSQL, a call with at least 16 jobs and no transaction takes less CPU time, as up to 100 jobs share a
+   * row. That applies to jobs without `id`, `key`, `group`, `priority` and `delay`, whose data and result take at
+   * most 512 bytes each. Do not mix them with other jobs in one call.
+   *
    * @throws {JobError} If the queue is full.
    */
   addMany(
     jobs: Iterable<JobInput<T>>,
     options?: Pick<AddOptions, "transaction">,
   ): Promise<string[]>;
-  /** Processes jobs on this node, until the result is disposed or the node drains. */
+  /**
+   * Processes jobs on this node, until the result is disposed or the node drains. For a definition, `mount` calls
+   * it.
+   *
+   * A worker prefetches about 50 ms of work, and those jobs count as running. It prefetches less if the queue has
+   * `concurrency`. It prefetches nothing if the queue has a rate, or while another worker has a free slot.
+   *
+   * @example
+   * ```ts ignore
+   * import { jobs } from "@devts/devts/jobs";
+   * const faxes = node.use("faxes", jobs<string, string>());
+   * await using worker = faxes.work((to) => `faxed to ${to}`, { concurrency: 50 });
+   * console.log(await faxes.result(await faxes.add("ada"))); // prints faxed to ada
+   * ```
+   */
   work(
     handler: JobHandler<T, R, Effects & JobIdentity>,
     options?: WorkOptions,
   ): Work;
   /**
-   * Resolves to the result of a job once it is done.
+   * Resolves to the result of a job when it is done.
+   *
+   * @example
+   * ```ts ignore
+   * const id = await app.mails.add("ada");
+   * console.log(await app.mails.result(id)); // prints sent to ada
+   * ```
    *
    * @throws {JobError} If the job has failed, was cancelled, or is unknown.
    * @throws {TypeError} If the queue has `keep: 0`.
    */
   result(id: string, options?: { readonly signal?: AbortSignal }): Promise<S>;
-  /** Returns a job, or `null` if there is none with this id. */
+  /**
+   * Returns a job, or `null` if there is none with this id.
+   *
+   * @example
+   * ```ts ignore
+   * const id = await app.mails.add("ada", { delay: 60_000 });
+   * console.log((await app.mails.get(id))?.state); // prints waiting
+   * ```
+   */
   get(id: string): Promise<Job<T, S> | null>;
-  /** Iterates over jobs, page by page, in the order in which they were added or have finished. */
+  /**
+   * Iterates over jobs, page by page, in the order in which they were added or have finished.
+   *
+   * In a long queue, it takes time in proportion to its `offset`.
+   *
+   * @example
+   * ```ts ignore
+   * for await (const job of app.mails.list("failed", { limit: 20 })) {
+   *   console.log(job.id, job.error);
+   * }
+   * ```
+   */
   list(state: JobFilter, options?: ListOptions): AsyncIterable<Job<T, S>>;
-  /** Returns the number of jobs in each state, without the cancelled ones. */
+  /**
+   * Returns the number of jobs in each state, without the cancelled ones.
+   *
+   * @example
+   * ```ts ignore
+   * await app.mails.add("ada", { delay: 60_000 });
+   * console.log((await app.mails.counts()).waiting); // prints 1
+   * ```
+   */
   counts(): Promise<Readonly<Record<JobState, number>>>;
-  /** Returns the figures for monitoring. */
+  /**
+   * Returns the figures for monitoring.
+   *
+   * @example
+   * ```ts ignore
+   * const { ready, oldestWait } = await app.mails.stats();
+   * if (oldestWait > 60_000) console.log(`${ready} mails are late`);
+   * ```
+   */
   stats(): Promise<QueueStats>;
-  /** Cancels a job, even one that runs. Returns false if it has finished. */
+  /**
+   * Cancels a job, even one that runs. Returns false if it has finished.
+   *
+   * The signal of a running handler aborts, and the handler keeps its slot and its key for up to 5 s.
+   *
+   * @example
+   * ```ts ignore
+   * await app.mails.add("ada", { id: "reminder", delay: 60_000 });
+   * console.log(await app.mails.cancel("reminder")); // prints true
+   * ```
+   */
   cancel(id: string): Promise<boolean>;
   /**
    * Retries a failed or cancelled job, with all its attempts. Returns false if there is none.
+   *
+   * @example
+   * ```ts ignore
+   * for await (const { id, data } of app.mails.list("failed")) {
+   *   if (data === "adda") await app.mails.retry(id, { data: "ada" });
+   * }
+   * ```
    *
    * @throws {JobError} If the queue is full.
    */
@@ -394,31 +505,95 @@ export interface Jobs<T, R, S = R> {
   /**
    * Retries all failed jobs, in the order in which they were added, and returns their number.
    *
+   * It skips the jobs whose failure belongs to a workflow: see {@linkcode Job.handling}.
+   *
+   * @example
+   * ```ts ignore
+   * console.log(`${await app.mails.retryAll()} mails wait again`);
+   * ```
+   *
    * @throws {JobError} If the queue is full. The first jobs may have been retried.
    */
   retryAll(): Promise<number>;
-  /** Ends the delay of all delayed jobs, in their order, and returns their number. */
+  /**
+   * Ends the delay of all delayed jobs, in their order, and returns their number.
+   *
+   * @example
+   * ```ts ignore
+   * await app.mails.add("ada", { delay: 60_000 });
+   * console.log(await app.mails.promoteAll()); // prints 1
+   * ```
+   */
   promoteAll(): Promise<number>;
   /**
    * Changes a job, and leaves its state as it is. Returns false if it is unknown, running or done.
    *
+   * @example
+   * ```ts ignore
+   * const id = await app.mails.add("ada", { delay: 60_000 });
+   * await app.mails.update(id, { data: "bob", delay: 0 });
+   * console.log(await app.mails.result(id)); // prints sent to bob
+   * ```
+   *
    * @throws {JobError} If the queue is full.
    */
   update(id: string, changes: JobUpdate<T>): Promise<boolean>;
-  /** Deletes a job in any state, and aborts it if it runs. Returns false if there is none. */
+  /**
+   * Deletes a job in any state, aborts it if it runs, and frees its id. Returns false if there is none.
+   *
+   * @example
+   * ```ts ignore
+   * const id = await app.mails.add("ada", { delay: 60_000 });
+   * await app.mails.remove(id);
+   * console.log(await app.mails.get(id)); // prints null
+   * ```
+   */
   remove(id: string): Promise<boolean>;
-  /** Deletes all jobs in a state, or those added or finished at least `olderThan` ms ago. Returns their number. */
+  /**
+   * Deletes all jobs in a state, or those added or finished at least `olderThan` ms ago. Returns their number.
+   *
+   * @example
+   * ```ts ignore
+   * await app.mails.removeAll("failed", { olderThan: 86_400_000 });
+   * ```
+   */
   removeAll(
     state: JobFilter,
     options?: { readonly olderThan?: number },
   ): Promise<number>;
-  /** Stops starting jobs on all nodes until `resume`, even across restarts. Running ones finish. */
+  /**
+   * Stops starting jobs on all nodes until `resume`, even across restarts. Running ones finish.
+   *
+   * @example
+   * ```ts ignore
+   * await app.mails.pause();
+   * await app.mails.add("ada"); // is accepted, and waits
+   * console.log((await app.mails.counts()).waiting); // prints 1
+   * ```
+   */
   pause(): Promise<void>;
-  /** Continues a paused queue. */
+  /**
+   * Continues a paused queue.
+   *
+   * @example
+   * ```ts ignore
+   * await app.mails.pause();
+   * const id = await app.mails.add("ada");
+   * await app.mails.resume();
+   * console.log(await app.mails.result(id)); // prints sent to ada
+   * ```
+   */
   resume(): Promise<void>;
   /**
    * Adds a job at each time of a cron expression. Every node may call this: a schedule of the same
-   * name is replaced. Resolves once it is committed, and waits for the servers that this needs.
+   * name is replaced. Resolves when it is committed, and waits for the servers that this needs.
+   *
+   * If the other servers cannot store a new queue yet, the call resolves, and stores the schedule when they can.
+   *
+   * @example
+   * ```ts ignore
+   * await app.mails.schedule("digest", "0 8 * * MON", { data: "boss", timeZone: "Europe/Berlin" });
+   * ```
    *
    * @throws {TypeError} If the expression or the time zone is malformed.
    * @throws {JobError} If there are 1,000 schedules.
@@ -428,15 +603,31 @@ export interface Jobs<T, R, S = R> {
     cron: string,
     options: ScheduleOptions<T>,
   ): Promise<void>;
-  /** Sets a schedule whose jobs need no data. */
+  /** Adds a job without data at each time of a cron expression. A schedule of the same name is replaced. */
   schedule(
     name: string,
     cron: string,
     ...options: undefined extends T ? [options?: Partial<ScheduleOptions<T>>]
       : [options: never]
   ): Promise<void>;
-  /** Returns the schedules with their next times, in the order of their names. */
+  /**
+   * Returns the schedules with their next times, in the order of their names.
+   *
+   * @example
+   * ```ts ignore
+   * for (const { name, next } of await app.mails.schedules()) {
+   *   console.log(name, new Date(next));
+   * }
+   * ```
+   */
   schedules(): Promise<JobSchedule<T>[]>;
-  /** Deletes a schedule. Its jobs stay. */
+  /**
+   * Deletes a schedule, if it exists. Its jobs stay.
+   *
+   * @example
+   * ```ts ignore
+   * await app.mails.unschedule("digest");
+   * ```
+   */
   unschedule(name: string): Promise<void>;
 }

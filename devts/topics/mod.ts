@@ -1,6 +1,9 @@
 /**
  * Events that are kept: an ordered log that any node publishes to, and that consumers and readers follow.
  *
+ * Define them with `define.topic` and `define.consumer`. {@linkcode Topic} and {@linkcode Consumer} have the methods
+ * of their handles.
+ *
  * @module
  */
 export { topic } from "./topic.ts";

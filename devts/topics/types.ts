@@ -9,7 +9,7 @@ import type { ObjectCounters, ObjectsOptions } from "@devts/node/objects";
  */
 export interface TopicOptions<T = unknown, I = T> extends ObjectsOptions {
   /**
-   * Age after which messages are deleted once all consumers have handled them, in ms, or `Infinity`. With `compact`,
+   * Age at which messages are deleted, after all consumers have handled them, in ms, or `Infinity`. With `compact`,
    * only replaced and deleted values are, within 2.2 times this time and one hour.
    *
    * @default {604_800_000}
@@ -35,7 +35,7 @@ export interface TopicOptions<T = unknown, I = T> extends ObjectsOptions {
    */
   readonly lease?: number;
   /**
-   * Level at which the log reports an attempt that is retried after an error, or repeated after a crash. Pass `"info"` if
+   * Level at which the server log reports an attempt that is retried after an error, or repeated after a crash. Pass `"info"` if
    * a second attempt does no harm, as with `once`.
    *
    * @default {"warn"}
@@ -95,7 +95,10 @@ export interface ReadMessage<T> extends Message<T> {
   readonly cursor: string;
 }
 
-/** A place in a topic: the oldest retained message, the next new one, a position, or the first one from a time on. */
+/**
+ * A place in a topic: the oldest retained message, the next new one, a position, or the first one from a time on.
+ * A future `Date` means `"end"`.
+ */
 export type From = "start" | "end" | number | Date;
 
 /** Options of {@linkcode Topic.read}. */
@@ -141,19 +144,51 @@ export interface ViewChange<V> {
   readonly previous: V | undefined;
 }
 
-/** The latest value of each key of a compacted topic, in memory. It follows the topic until it is disposed. */
+/**
+ * The latest value of each key of a compacted topic, in memory. It follows the topic until it is disposed.
+ *
+ * @example
+ * ```ts ignore
+ * const prices = define.topic<number>("prices", { compact: true });
+ * await app.prices.publish(4, { key: "tea" });
+ * using view = await app.prices.view();
+ * for (const [item, price] of view) console.log(item, price); // prints tea 4
+ * ```
+ */
 export interface TopicView<V> extends ReadonlyMap<string, V>, Disposable {
   /** Its size, in bytes: the encoded values, the keys, and 100 for each entry. */
   readonly bytes: number;
   /** The cursor after the last message that it has applied, for `expect` or `read`. */
   readonly cursor: string;
-  /** Resolves once the view has all that was published before this call, on any node. */
+  /**
+   * Resolves when the view has all that was published before this call, on any node. Rejects after the topic's
+   * `timeout`.
+   *
+   * @example
+   * ```ts ignore
+   * using view = await app.prices.view();
+   * await app.prices.publish(5, { key: "tea" });
+   * await view.sync();
+   * console.log(view.get("tea")); // prints 5
+   * ```
+   */
   sync(): Promise<void>;
-  /** Calls a function after each change, until the result is disposed. After a reload, it gets the differences. */
+  /**
+   * Calls a function for each change, after the whole commit is applied, until the result is disposed. After a
+   * reload, it gets the differences.
+   *
+   * @example
+   * ```ts ignore
+   * using view = await app.prices.view();
+   * view.onChange(({ key, value }) => console.log(key, value)); // prints tea 5
+   * await app.prices.publish(5, { key: "tea" });
+   * await view.sync();
+   * ```
+   */
   onChange(listener: (change: ViewChange<V>) => unknown): Disposable;
 }
 
-/** Options of {@linkcode Topic.consume}. */
+/** Options of `define.consumer` and {@linkcode Topic.consume}. */
 export interface ConsumeOptions {
   /**
    * The place at which a new consumer begins.
@@ -172,7 +207,7 @@ export interface ConsumeOptions {
    * Number of attempts after which a message becomes a dead letter, and its key continues. With `Infinity`, it
    * blocks its key until it succeeds.
    *
-   * @default {10}
+   * @default {Infinity in a definition, otherwise 10}
    */
   readonly attempts?: number;
   /**
@@ -196,7 +231,7 @@ export interface ConsumeOptions {
   readonly doneOnReturn?: boolean;
 }
 
-/** Options of {@linkcode Topic.consumeBatches}. */
+/** Options of `define.batchConsumer` and {@linkcode Topic.consumeBatches}. */
 export interface BatchOptions extends ConsumeOptions {
   /**
    * Maximum number of messages in a batch. A worker never waits for a batch to fill.
@@ -238,13 +273,34 @@ export declare abstract class MessageIdentity {
   /**
    * A UUID for deduplication in other systems. It is the same for all attempts and consumers, also after a seek. Unlike
    * `position` and `id`, no other message has it: not one of another topic, and not one after a restore.
+   *
+   * @example
+   * ```ts ignore
+   * const signups = define.topic<string>("signups");
+   * const mail = define.consumer("mail", () => signups, (user, { identity }) => {
+   *   console.log({ user, idempotencyKey: `mail/${identity}` });
+   * });
+   * await app.signups.publish("ada");
+   * await app.mail.caughtUp();
+   * ```
    */
   get identity(): string;
 }
 
 /** The part of a handler's context that identifies the messages of its batch. A spread does not copy it. */
 export declare abstract class BatchIdentity {
-  /** Returns the {@linkcode MessageIdentity.identity} of a message of this batch. */
+  /**
+   * Returns the {@linkcode MessageIdentity.identity} of a message of this batch.
+   *
+   * @example
+   * ```ts ignore
+   * const crm = define.batchConsumer("crm", () => signups, (messages, { identityOf }) => {
+   *   for (const one of messages) console.log(one.data, `crm/${identityOf(one)}`);
+   * });
+   * await app.signups.publish("ada");
+   * await app.crm.caughtUp();
+   * ```
+   */
   get identityOf(): (message: Pick<Message<unknown>, "position">) => string;
 }
 
@@ -261,11 +317,11 @@ export type BatchHandler<T, More = unknown> = (
 ) => unknown;
 
 /**
- * A worker of a consumer. Dispose it to stop: that resolves once its handlers have returned, so they must not
+ * A worker of a consumer. Dispose it to stop: that resolves when its handlers have returned, so they must not
  * await it.
  */
 export interface ConsumerWorker extends AsyncDisposable {
-  /** Resolves once the consumer exists. It gets all later messages, even with `from: "end"`. */
+  /** Resolves when the consumer exists. It gets all later messages, even with `from: "end"`. */
   readonly ready: Promise<void>;
   /** Number of handlers that run. */
   readonly running: number;
@@ -285,7 +341,17 @@ export interface CaughtUpOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Inspects and repairs a consumer, from any node. */
+/**
+ * Inspects and repairs a consumer, from any node. `mount` returns one for each `define.consumer`.
+ *
+ * @example
+ * ```ts ignore
+ * const orders = define.topic<string>("orders");
+ * const billing = define.consumer("billing", () => orders, (item) => console.log("bill", item));
+ * await app.orders.publish("tea");
+ * await app.billing.caughtUp(); // prints bill tea
+ * ```
+ */
 export interface Consumer<T> {
   /**
    * Moves the consumer, or creates it there. Dead letters stay. Running handlers are aborted, and no others start until
@@ -293,20 +359,70 @@ export interface Consumer<T> {
    *
    * With a `transaction`, it also waits for the running calls of `once`, and later ones wait for that commit. So the
    * transaction can go on to empty the tables that the consumer then fills again.
+   *
+   * Such a call waits up to 2 s for the aborted handlers. The consumer then stays paused until the transaction
+   * commits, or until the next `seek`.
+   *
+   * @example
+   * ```ts ignore
+   * await app.billing.seek(new Date(Date.now() - 86_400_000)); // repeats the last day
+   * ```
    */
   seek(to: From, options?: Partial<InTransaction>): Promise<void>;
   /**
-   * Resolves once the consumer has handled all that was published before this call. If some of that is a dead letter,
+   * Resolves when the consumer has handled all that was published before this call. If some of that is a dead letter,
    * it rejects instead, with the reason `failed`. Without a signal, it also waits while no worker runs.
+   *
+   * @example
+   * ```ts ignore
+   * await app.orders.publish("tea");
+   * await app.billing.caughtUp({ signal: AbortSignal.timeout(5_000) });
+   * ```
    */
   caughtUp(options?: CaughtUpOptions): Promise<void>;
-  /** Iterates over its dead letters, the oldest first. */
+  /**
+   * Iterates over its dead letters, the oldest first.
+   *
+   * @example
+   * ```ts ignore
+   * for await (const { position, error } of app.billing.failed()) {
+   *   console.log(position, error);
+   * }
+   * ```
+   */
   failed(): AsyncIterable<DeadLetter<T>>;
-  /** Lets one dead letter run again, or all, with new attempts. Resolves to their number. */
+  /**
+   * Lets one dead letter run again, or all, with new attempts. Resolves to their number.
+   *
+   * A retried dead letter runs after the later messages of its ordering key.
+   *
+   * @example
+   * ```ts ignore
+   * console.log(`${await app.billing.retry()} dead letters run again`);
+   * ```
+   */
   retry(position?: number): Promise<number>;
-  /** Deletes one dead letter, or all, also if they are being retried. Resolves to their number. */
+  /**
+   * Deletes one dead letter, or all, also if they are being retried. Resolves to their number.
+   *
+   * @example
+   * ```ts ignore
+   * for await (const { position, data } of app.billing.failed()) {
+   *   if (data === "test") await app.billing.discard(position);
+   * }
+   * ```
+   */
   discard(position?: number): Promise<number>;
-  /** Deletes the consumer with its dead letters, and stops its workers. Resolves to false if there was none. */
+  /**
+   * Deletes the consumer with its dead letters, and stops its workers. Resolves to false if there was none.
+   *
+   * If you create the consumer again, it does not wait for the handlers of the old one.
+   *
+   * @example
+   * ```ts ignore
+   * await app.orders.consumer("old-billing").remove();
+   * ```
+   */
   remove(): Promise<boolean>;
 }
 
@@ -363,32 +479,47 @@ export interface TopicCounters extends ObjectCounters {
 }
 
 /**
- * An ordered log of messages, which all nodes share.
+ * An ordered log of messages, which all nodes share. `mount` returns one for each `define.topic`.
  *
  * @typeParam T The data of a message.
  * @typeParam I What `publish` takes: the input of the schema.
  */
 export interface Topic<T, I = T> {
-  /** The name that was passed to `use`. */
+  /** Name of the topic. */
   readonly name: string;
-  /** Resolves once the topic has an owner. Calls need not wait for it. */
+  /** Resolves when the topic has an owner. Calls need not wait for it. */
   readonly ready: Promise<void>;
   /** The counters of this node. */
   readonly counters: TopicCounters;
-  /** Publishes a message if a transaction commits. It gets its position afterwards. */
+  /**
+   * Publishes a message. With a `transaction`, it exists only if that commits, and gets its position afterwards.
+   *
+   * @example
+   * ```ts ignore
+   * console.log(await app.orders.publish("tea", { key: "ada", id: "order-1" })); // prints 0
+   * ```
+   */
   publish(
     data: I,
     options: InTransaction & Omit<PublishOptions, "expect">,
   ): Promise<void>;
   /**
-   * Publishes a message, after all earlier ones of this node. Resolves to its position once it is committed; for a
+   * Publishes a message, after all earlier ones of this node. Resolves to its position when it is committed; for a
    * known `id`, to that of the first message. While no server runs, a node with `callOnly` commits it to the
-   * outbox, and resolves to -1.
+   * outbox table, and resolves to -1.
    *
    * Rejects with a {@linkcode TopicError} if nothing was published. After a timeout, it may have been.
    */
   publish(data: I, options?: PublishOptions): Promise<number>;
-  /** Publishes messages if a transaction commits. */
+  /**
+   * Publishes all of the messages or none. With a `transaction`, they exist only if that commits.
+   *
+   * @example
+   * ```ts ignore
+   * const messages = [{ data: "tea", key: "ada" }, { data: "rice", key: "bob" }];
+   * console.log(await app.orders.publishMany(messages)); // prints [ 0, 1 ]
+   * ```
+   */
   publishMany(
     messages: Iterable<MessageInput<I>>,
     options: InTransaction,
@@ -401,13 +532,35 @@ export interface Topic<T, I = T> {
   /**
    * Starts a worker of the consumer with this name. Each consumer handles each message at least once, in order for
    * each key. Its workers on all nodes share the messages.
+   *
+   * For a `define.consumer`, `mount` calls it.
+   *
+   * @example
+   * ```ts ignore
+   * await using worker = app.orders.consume("audit", (item) => console.log(item), { from: "end" });
+   * await worker.ready; // or the consumer could begin after the next message
+   * await app.orders.publish("tea");
+   * await app.orders.consumer("audit").caughtUp(); // prints tea
+   * ```
    */
   consume(
     name: string,
     handler: MessageHandler<T, Effects & MessageIdentity>,
     options?: ConsumeOptions,
   ): ConsumerWorker;
-  /** Starts a worker as {@linkcode Topic.consume} does, whose handler gets batches. */
+  /**
+   * Starts a worker of the consumer with this name, whose handler gets arrays of messages. For a
+   * `define.batchConsumer`, `mount` calls it.
+   *
+   * @example
+   * ```ts ignore
+   * await app.orders.publishMany([{ data: "tea" }, { data: "rice" }]);
+   * await using worker = app.orders.consumeBatches("search", (messages) => {
+   *   for (const { data } of messages) console.log(data); // prints rice
+   * });
+   * await app.orders.consumer("search").caughtUp();
+   * ```
+   */
   consumeBatches(
     name: string,
     handler: BatchHandler<
@@ -419,14 +572,60 @@ export interface Topic<T, I = T> {
   /**
    * Iterates over the messages in their order, and then waits for new ones, through outages, until the node closes.
    * Retention does not wait for a reader: its loop then rejects with a {@linkcode TopicError}.
+   *
+   * @example
+   * ```ts ignore
+   * await app.orders.publish("tea");
+   * for await (const { position, data } of app.orders.read({ follow: false })) {
+   *   console.log(position, data); // prints 0 tea
+   * }
+   * ```
    */
   read(options?: ReadOptions): AsyncIterableIterator<ReadMessage<T>>;
-  /** Resolves to the latest value of each key, once it has all that was published before. It needs `compact`. */
+  /**
+   * Resolves to the latest value of each key, when it has all that was published before. It needs `compact`.
+   *
+   * @example
+   * ```ts ignore
+   * const flags = define.topic<boolean>("flags", { compact: true });
+   * await app.flags.publish(true, { key: "dark mode" });
+   * using view = await app.flags.view();
+   * console.log(view.get("dark mode")); // prints true
+   * ```
+   */
   view(options?: ViewOptions): Promise<TopicView<NonNullable<T>>>;
-  /** Resolves to the cursor from which `read` returns the messages from a place on. It checks a given cursor. */
+  /**
+   * Resolves to the cursor from which `read` returns the messages from a place on. Given `{ after }`, it rejects if
+   * that cursor is no longer valid. A cursor stays valid when a backup moves the topic to another cluster.
+   *
+   * @example
+   * ```ts ignore
+   * const after = await app.orders.cursorAt("end");
+   * await app.orders.publish("milk");
+   * for await (const { data } of app.orders.read({ after, follow: false })) {
+   *   console.log(data); // prints milk
+   * }
+   * ```
+   */
   cursorAt(from: From | { readonly after: string }): Promise<string>;
-  /** Returns the controls of a consumer. */
+  /**
+   * Returns the controls of a consumer.
+   *
+   * @example
+   * ```ts ignore
+   * await app.orders.consumer("billing").seek("end"); // skips its backlog
+   * ```
+   */
   consumer(name: string): Consumer<T>;
-  /** Resolves to the state of the topic and its consumers. */
+  /**
+   * Resolves to the state of the topic and its consumers.
+   *
+   * @example
+   * ```ts ignore
+   * for (const { name, lag } of (await app.orders.stats()).consumers) {
+   *   console.log(`${name} is ${lag} messages behind`);
+   * }
+   * ```
+   */
   stats(): Promise<TopicStats>;
 }

@@ -1,6 +1,9 @@
 /**
  * Async functions that continue after a crash, a deploy or a long sleep.
  *
+ * Define one with `define.workflow`. Its `DefinedStep` and its handle, `DefinedWorkflow`, are in the entry `define`.
+ * They build on {@linkcode Step} and {@linkcode Workflow}.
+ *
  * @module
  */
 export { workflow } from "./workflow.ts";

@@ -39,7 +39,7 @@ export interface StepOptions {
   readonly runTimeout?: number;
 }
 
-/** Options of {@linkcode workflow}. Pass the same ones on all nodes. */
+/** Options of a workflow. Pass the same ones on all nodes. */
 export interface WorkflowOptions extends StepOptions, ObjectsOptions {
   /**
    * Maximum number of steps of one run that execute at the same time.
@@ -73,7 +73,7 @@ export interface WorkflowOptions extends StepOptions, ObjectsOptions {
    */
   readonly lease?: number;
   /**
-   * Level at which the log reports an attempt that is retried after an error, or repeated after a crash. Pass `"info"` if
+   * Level at which the server log reports an attempt that is retried after an error, or repeated after a crash. Pass `"info"` if
    * a second attempt does no harm, as with `once`.
    *
    * @default {"warn"}
@@ -87,10 +87,15 @@ export interface WorkflowOptions extends StepOptions, ObjectsOptions {
    */
   readonly messageIdScope?: "name" | "run";
   /**
-   * Which of several open waits for a name gets a message. `"oldest"` suits parallel branches that wait for the same name.
-   * `"latest"` suits a loop that leaves waits behind. With both, the losers of `Promise.race` come last.
+   * Which of several open waits for a name gets a message. `"oldest"` suits parallel branches that wait for the same
+   * name. `"latest"` suits a loop that leaves waits behind. With both, the losers of `step.race` come last, and
+   * under `workflow()` those of `Promise.race`.
    *
-   * @default {"latest"}
+   * `"latest"` has two exceptions. Waits with no `await` of a step between them are served in order. And if the
+   * function keeps two waits in variables and awaits the older one first, that one gets the message;
+   * `Promise.all([older, newer])` does not count as that.
+   *
+   * @default {"oldest" in a definition, otherwise "latest"}
    */
   readonly waitOrder?: "latest" | "oldest";
   /**
@@ -101,7 +106,14 @@ export interface WorkflowOptions extends StepOptions, ObjectsOptions {
   readonly idle?: number;
 }
 
-/** The argument of the function of a step. */
+/**
+ * The argument of the function of a step.
+ *
+ * @example
+ * ```ts ignore
+ * await step.do("charge", ({ id, attempt }) => console.log({ idempotencyKey: id, attempt }));
+ * ```
+ */
 export interface StepContext {
   /** A UUID that is the same for all attempts of this step, and for no other step. Use it as an idempotency key for other systems. */
   readonly id: string;
@@ -118,7 +130,7 @@ export interface StepContext {
 
 /** Options of {@linkcode Step.call} for a job or a run. */
 export interface CallStepOptions {
-  /** Time after which the child is cancelled, in ms. Once it has stopped without a result, the step rejects with a `TimeoutError`. */
+  /** Time after which the child is cancelled, in ms. When it has stopped without a result, the step rejects with a `TimeoutError`. */
   readonly timeout?: number;
 }
 
@@ -145,6 +157,8 @@ export interface WaitOptions {
  *
  * A step is identified by its name, and by how often the run has used that name before.
  *
+ * The function of `define.workflow` gets a `DefinedStep`, which also has `race`, `now` and `random`.
+ *
  * @typeParam M The data of each message by its name, as in `Step<{ paid: number }>`. Other names then do not compile.
  */
 export interface Step<out M = unknown> {
@@ -153,16 +167,39 @@ export interface Step<out M = unknown> {
   /**
    * The same steps, for compensation: `cancel` neither aborts nor rejects them. If only such steps are open, it rejects
    * the next one that is not shielded.
+   *
+   * Adding `shielded` to a step does not rename it.
+   *
+   * @example
+   * ```ts ignore
+   * try {
+   *   await step.do("import", () => console.log("imported"));
+   * } finally {
+   *   await step.shielded.do("unlock", () => console.log("unlocked")); // prints unlocked
+   * }
+   * ```
    */
   readonly shielded: Omit<Step<M>, "shielded">;
-  /** Calls a function whose result has instances of classes. It resolves to their {@linkcode Stored} form. */
+  /**
+   * Calls a function, retries it if it throws, and stores its result. Instances of classes in the result take their
+   * {@linkcode Stored} form.
+   *
+   * @example
+   * ```ts ignore
+   * const code = await step.do("draw", () => crypto.randomUUID());
+   * await step.do("mail", { attempts: 10 }, () => console.log(`your code is ${code}`));
+   * ```
+   */
   do<T>(
     name: string,
     work:
       & ((context: StepContext & Effects) => T | PromiseLike<T>)
       & IfConverted<T>,
   ): Promise<Stored<T>>;
-  /** Calls such a function with its own `attempts`, `backoff` or `runTimeout`. */
+  /**
+   * Calls a function as a step, with its own `attempts`, `backoff` or `runTimeout`. Instances of classes in the
+   * result take their {@linkcode Stored} form.
+   */
   do<T>(
     name: string,
     options: StepOptions,
@@ -189,6 +226,12 @@ export interface Step<out M = unknown> {
   /**
    * Starts a run of another workflow, exactly once, and resolves to its result. It rejects with the error of the child.
    * Meanwhile, this run takes no memory. `cancel` and `retry` pass down to the child.
+   *
+   * @example
+   * ```ts ignore
+   * const parcels = define.workflow("parcels", (step, item: string) => step.do("book", () => `booked ${item}`));
+   * console.log(await step.call("ship", parcels, "tea", { timeout: 60_000 })); // prints booked tea
+   * ```
    */
   call<I, R>(
     name: string,
@@ -200,7 +243,10 @@ export interface Step<out M = unknown> {
       ? [input?: NoInfer<I>, options?: ChildRunOptions]
       : [input: NoInfer<I>, options?: ChildRunOptions]
   ): Promise<R>;
-  /** Does the same with a job. The options are those of `add`, but the job has the id of the step. */
+  /**
+   * Adds a job exactly once, and resolves to its result. The options are those of `add`, but the job has the id of
+   * the step.
+   */
   call<T, Options, R>(
     name: string,
     queue: {
@@ -212,16 +258,38 @@ export interface Step<out M = unknown> {
       & NoInfer<Omit<Options, "id" | "replace" | "transaction">>
       & CallStepOptions,
   ): Promise<R>;
-  /** Does the same with a method that is not `async`. If it throws, its changes are undone, and the step rejects. */
+  /**
+   * Calls a method that is not `async` exactly once, and resolves to its result. If it throws, its changes are
+   * undone, and the step rejects.
+   */
   call<O extends object, Method extends keyof O & string>(
     name: string,
     object: O & { readonly ready?: (...args: never[]) => unknown },
     method: Method,
     ...args: O[Method] extends (...args: infer A) => unknown ? A : never
   ): O[Method] extends (...args: never[]) => infer R ? R : never;
-  /** Resolves after a time in ms, or at a date. Meanwhile, the run takes no memory. */
+  /**
+   * Resolves after a time in ms, or at a date. Meanwhile, the run takes no memory.
+   *
+   * @example
+   * ```ts ignore
+   * await step.sleep("pause", 50);
+   * ```
+   */
   sleep(name: string, time: number | Date): Promise<void>;
-  /** Resolves to the oldest unread message with one of these names, or to `null` after `timeout` ms. The others stay unread. */
+  /**
+   * Resolves to the oldest unread message with one of these names, or to `null` after `timeout` ms. The others stay unread.
+   *
+   * @example
+   * ```ts ignore
+   * import type { DefinedStep } from "@devts/devts/define";
+   * const votes = define.workflow("votes", (step: DefinedStep<unknown, { yes: void; no: void }>) =>
+   *   step.waitFor(["yes", "no"], { timeout: 60_000 }));
+   * const id = await app.votes.start();
+   * await app.votes.send(id, "yes");
+   * console.log((await app.votes.result(id))?.name); // prints yes
+   * ```
+   */
   waitFor<const N extends (unknown extends M ? string : keyof M & string)>(
     names: readonly N[],
     options?: WaitOptions,
@@ -234,7 +302,7 @@ export interface Step<out M = unknown> {
     }[N]
     | null
   >;
-  /** Waits for a message that the workflow has declared. */
+  /** Resolves to the oldest unread message with this declared name, or to `null` after `timeout` ms. */
   waitFor<N extends keyof M & string>(
     name: N,
     options?: WaitOptions,
@@ -252,11 +320,27 @@ export interface Step<out M = unknown> {
    * the change was deployed. A run keeps its first answer for a name.
    *
    * Code without the call blocks the runs that have got true, except those that have passed it with `retired`.
+   *
+   * @example
+   * ```ts ignore
+   * if (step.patched("sms")) await step.do("sms", () => console.log("sms")); // prints sms
+   * else await step.do("fax", () => console.log("fax"));
+   * ```
    */
   patched(name: string, options?: { readonly retired?: boolean }): boolean;
   /**
    * Reports data for those who look at the run, in place of the last report. It is no step, so it also works
    * inside one, and any deploy can add or remove it.
+   *
+   * A report from inside a step is stored within 250 ms, unless the run has moved to another server.
+   *
+   * @example
+   * ```ts ignore
+   * for (const page of [1, 2, 3]) {
+   *   await step.do(`page ${page}`, () => console.log(page));
+   *   step.progress({ page, of: 3 });
+   * }
+   * ```
    *
    * @throws {RangeError} If it takes more than 16 KiB.
    */
@@ -334,7 +418,7 @@ export interface Run<I, R> extends RunSummary {
   readonly labels?: Where;
   /** The input of `start`. */
   readonly input: I;
-  /** What the function has returned, once the run is done. */
+  /** What the function has returned, when the run is done. */
   readonly result: R | undefined;
   /** The last report of {@linkcode Step.progress}, if there is one. */
   readonly progress?: unknown;
@@ -390,6 +474,15 @@ export interface WorkflowCounters extends ObjectCounters {
  * The runs of a workflow, as any node uses them. The methods reject with an `ObjectError` if no server with a
  * storage answers.
  *
+ * @example
+ * ```ts ignore
+ * const orders = define.workflow("orders", async (step: DefinedStep<unknown, { paid: number }>, item: string) => {
+ *   await step.waitFor("paid");
+ *   return `shipped ${item}`;
+ * }, { labels: (item) => ({ item }) });
+ * await app.orders.start("tea");
+ * ```
+ *
  * @typeParam I The input of a run.
  * @typeParam R Its result.
  * @typeParam M The messages that its function declares with the type of its {@linkcode Step}.
@@ -403,13 +496,32 @@ export interface Workflow<I, R, M = unknown> extends AsyncDisposable {
     readonly result: R;
     readonly messages: M;
   };
-  /** Resolves once runs have owners. */
+  /** Resolves when runs have owners. */
   readonly ready: Promise<void>;
   /** The counters of this node. */
   readonly counters: WorkflowCounters;
-  /** Starts a run, unless its id is taken. Resolves to the id once the start is committed. */
+  /**
+   * Starts a run, unless its id is taken. Resolves to the id when the start is committed.
+   *
+   * In SQL, `devts.add_job` with the name of a workflow also starts a run. Of its optional arguments, only `id` is
+   * supported.
+   *
+   * @example
+   * ```ts ignore
+   * await app.orders.start("tea", { id: "order-7" });
+   * ```
+   */
   start(input: I, options?: StartOptions): Promise<string>;
-  /** Stores a message that the workflow has declared. */
+  /**
+   * Stores a declared message for {@linkcode Step.waitFor}. Resolves to false if the run is done or cancelled. To
+   * keep the order of several messages, await each call.
+   *
+   * @example
+   * ```ts ignore
+   * const id = await app.orders.start("tea");
+   * await app.orders.send(id, "paid", 250, { id: "payment-1" });
+   * ```
+   */
   send<N extends keyof M & string>(
     id: string,
     name: N,
@@ -433,17 +545,48 @@ export interface Workflow<I, R, M = unknown> extends AsyncDisposable {
   /**
    * Waits for the end of a run, and resolves to its result.
    *
+   * It rejects with a `TimeoutError` if no server answers the first request within `timeout`.
+   *
+   * @example
+   * ```ts ignore
+   * const id = await app.orders.start("tea");
+   * await app.orders.send(id, "paid", 250);
+   * console.log(await app.orders.result(id)); // prints shipped tea
+   * ```
+   *
    * @returns Rejects with a {@linkcode WorkflowError} if the run fails, is cancelled, or does not exist.
-   * Once a server has answered, it also waits through outages.
+   * After a server has answered, it also waits through outages.
    */
   result(id: string, options?: { readonly signal?: AbortSignal }): Promise<R>;
-  /** Returns a run with its history, or `null` if there is none. */
+  /**
+   * Returns a run with its history, or `null` if there is none.
+   *
+   * @example
+   * ```ts ignore
+   * const run = await app.orders.get(await app.orders.start("tea"));
+   * console.log(run?.state, run?.input); // prints running tea
+   * ```
+   */
   get(id: string): Promise<Run<I, R> | null>;
-  /** Iterates over the runs in a state, in no particular order. Those that take a step or get a message meanwhile may be missing. */
+  /**
+   * Iterates over the runs in a state, in no particular order. Those that take a step or get a message meanwhile may be missing.
+   *
+   * @example
+   * ```ts ignore
+   * for await (const { id, error } of app.orders.list("failed")) console.log(id, error);
+   * ```
+   */
   list(filter: RunFilter): AsyncIterable<RunSummary>;
   /**
    * Aborts the steps that run, cancels the children, waits for both, and then rejects all open steps with an `AbortError`. The
    * function can catch that, and clean up in further steps. A further call cancels those, too.
+   *
+   * @example
+   * ```ts ignore
+   * const id = await app.orders.start("piano");
+   * await app.orders.cancel(id);
+   * await app.orders.result(id).catch(({ reason }) => console.log(reason)); // prints cancelled
+   * ```
    *
    * @returns Resolves to false if the run has ended, still awaits its steps for an earlier call, or does not exist.
    */
@@ -452,12 +595,35 @@ export interface Workflow<I, R, M = unknown> extends AsyncDisposable {
    * Continues a failed run, and repeats the failed steps on which no later step rests, also one whose result
    * could not be stored. A blocked run tries again at once.
    *
+   * @example
+   * ```ts ignore
+   * for await (const { id, handling } of app.orders.list("failed")) {
+   *   if (!handling) await app.orders.retry(id); // otherwise, its parent decides
+   * }
+   * ```
+   *
    * @returns Resolves to false if there is no such run.
    */
   retry(id: string): Promise<boolean>;
-  /** Deletes a run in any state, without running any more of its code. Resolves to false if there is none. */
+  /**
+   * Deletes a run in any state, without running any more of its code. Resolves to false if there is none.
+   *
+   * @example
+   * ```ts ignore
+   * const id = await app.orders.start("tea");
+   * await app.orders.remove(id);
+   * console.log(await app.orders.get(id)); // prints null
+   * ```
+   */
   remove(id: string): Promise<boolean>;
-  /** Hands the runs of this node over to others, and ends the feature. Unlike at a drain, steps that run get only a second. */
+  /**
+   * Hands the runs of this node over to others, and ends the feature. Unlike at a drain, steps that run get only a second.
+   *
+   * @example
+   * ```ts ignore
+   * await app.orders.close(); // the other features of the node go on
+   * ```
+   */
   close(): Promise<void>;
 }
 
@@ -476,7 +642,13 @@ export interface RunLabelOptions<I, L> extends
     // `L` has its default until the parameters of the functions have their types.
     keyof L extends never ? Labels : NoInfer<L> & { readonly state: RunState }
   > {
-  /** Returns the labels of a run. They must depend only on the arguments. */
+  /**
+   * Returns the labels of a run. They must depend only on the arguments.
+   *
+   * If it throws, the run has the label `$error`, and is still found by its state. Searches by other labels reject
+   * if they could match it, until you deploy a fix or remove the run. The same holds if it returns `state`, `$time`
+   * or more than 15 labels.
+   */
   readonly labels?:
     | ((input: I, id: string) => L | null | undefined)
     | undefined;
@@ -502,9 +674,27 @@ export interface RunSearch<L = Labels> {
   /**
    * Returns a page of the runs with a state and labels, the latest start first. Without the option `labels`, runs that
    * have ended are ordered by their ends, and a search among more than 1,000 running or blocked runs needs `partial`.
+   *
+   * With `partial`, those runs are ordered by the time of their next work, and one that takes a step meanwhile can
+   * be missed or repeated. More than 1,000 `overdue` runs are always ordered by that time.
+   *
+   * @example
+   * ```ts ignore
+   * await app.orders.start("tea", { id: "order-7" });
+   * const { items } = await app.orders.find({ item: "tea" }, { limit: 20 });
+   * console.log(items[0]?.id); // prints order-7
+   * ```
    */
   find(where: RunWhere<L>, options?: FindOptions): Promise<RunPage<L>>;
-  /** Counts the runs with a state and labels. Its cost grows with the result. */
+  /**
+   * Counts the runs with a state and labels. Its cost grows with the result.
+   *
+   * @example
+   * ```ts ignore
+   * await app.orders.start("tea");
+   * console.log(await app.orders.count({ state: "running" })); // prints 1
+   * ```
+   */
   count(where: RunWhere<L>, options?: CountOptions): Promise<number>;
 }
 

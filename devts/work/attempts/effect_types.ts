@@ -29,7 +29,31 @@ export interface OnceOptions {
 
 /**
  * Runs `work` in a transaction of a pool or an ORM, unless an earlier attempt has committed it. Resolves to the stored
- * result of the attempt that has. It needs the storage `postgres()`, and a handler can call it once.
+ * result of the attempt that has. It needs the storage `postgres()`, and a handler can call it one time.
+ *
+ * @example
+ * ```ts ignore
+ * import process from "node:process";
+ * import { createNode } from "@devts/devts";
+ * import { define, mount } from "@devts/devts/define";
+ * import { postgres } from "@devts/devts/storage/postgres";
+ * import pg from "pg";
+ *
+ * const url = process.env.DATABASE_URL ?? "";
+ * const db = new pg.Pool({ connectionString: url });
+ * await db.query("create table sales (item text)");
+ * const sales = define.jobs("sales", (item: string, { once }) =>
+ *   once(db, async (tx) => {
+ *     await tx.query("insert into sales values ($1)", [item]);
+ *   }));
+ *
+ * const node = createNode({ cluster: "shop", storage: postgres(url) });
+ * const app = mount(node, { sales });
+ * await node.start();
+ * await app.sales.result(await app.sales.add("tea"));
+ * await node.close();
+ * await db.end();
+ * ```
  */
 export type Once = <Database, Result>(
   database: Database,
@@ -37,7 +61,19 @@ export type Once = <Database, Result>(
   options?: OnceOptions,
 ) => Promise<Stored<Result>>;
 
-/** The `once` of a batch. `unseen` has the messages that no earlier attempt has committed, in order, and at least one. */
+/**
+ * The `once` of a batch. `unseen` has the messages that no earlier attempt has committed, in order, and at least one.
+ *
+ * @example
+ * ```ts ignore
+ * const orders = define.topic<string>("orders");
+ * const copy = define.batchConsumer("copy", () => orders, (_, { once }) =>
+ *   once(db, (tx, unseen) =>
+ *     tx.query("insert into sales select unnest($1::text[])", [unseen.map(({ data }) => data)])));
+ * await app.orders.publish("rice");
+ * await app.copy.caughtUp();
+ * ```
+ */
 export type BatchOnce<Message> = <Database>(
   database: Database,
   work: (transaction: TransactionOf<Database>, unseen: Message[]) => unknown,
@@ -49,11 +85,27 @@ export type BatchOnce<Message> = <Database>(
  * context does not copy it, and the types know that, as this is a class. It exists only as a type.
  */
 export declare abstract class Effects<O = Once> {
-  /** Commits SQL exactly once. */
+  /**
+   * Commits SQL exactly once.
+   *
+   * @example
+   * ```ts ignore
+   * await step.do("book", ({ once }) =>
+   *   once(db, async (tx) => {
+   *     await tx.query("insert into sales values ('milk')");
+   *   }));
+   * ```
+   */
   get once(): O;
   /**
    * Adds a job, publishes a message, calls a method, starts a run or sends to one, if the handler succeeds: exactly
    * once, and in order for each target. It takes the arguments of `this.publish()` in an object, and returns at once.
+   *
+   * @example
+   * ```ts ignore
+   * const mails = define.jobs("mails", (text: string) => console.log(text));
+   * await step.do("thank", ({ publish }) => publish(mails, "Thank you"));
+   * ```
    */
   get publish(): Publish;
 }

@@ -2,7 +2,19 @@
 import { brand, quoted } from "@devts/node/internal";
 import { MAX_DELAY } from "./checks.ts";
 
-/** Fails a job, a message or a step without further attempts when its handler throws it, as for an address that does not exist. */
+/**
+ * Fails a job, a message or a step without further attempts when its handler throws it, as for an address that does not exist.
+ *
+ * @example
+ * ```ts ignore
+ * import { PermanentError } from "@devts/devts/define";
+ * const mails = define.jobs("mails", (to: string) => {
+ *   if (!to.includes("@")) throw new PermanentError("bad address");
+ * });
+ * const id = await app.mails.add("ada");
+ * await app.mails.result(id).catch(({ cause }) => console.log(cause.message)); // prints bad address
+ * ```
+ */
 export class PermanentError extends Error {
   static {
     brand(this, "PermanentError");
@@ -15,7 +27,18 @@ export class PermanentError extends Error {
   }
 }
 
-/** Postpones a job, a message or a step when its handler throws it, as after HTTP 429. The attempt does not count. */
+/**
+ * Postpones a job, a message or a step when its handler throws it, as after HTTP 429. The attempt does not count.
+ *
+ * @example
+ * ```ts ignore
+ * import { RetryLater } from "@devts/devts/define";
+ * const hooks = define.jobs("hooks", async (url: string) => {
+ *   const { status } = await fetch(url, { method: "POST" });
+ *   if (status === 429) throw new RetryLater(60_000);
+ * });
+ * ```
+ */
 export class RetryLater extends Error {
   static {
     brand(this, "RetryLater");
