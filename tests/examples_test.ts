@@ -48,7 +48,7 @@ function testOf(
 /** Runs a command of Deno on a folder. Returns its output, and fails with it. */
 async function deno(cwd: string, ...args: readonly string[]): Promise<string> {
   const { success, stdout, stderr } = await new Deno.Command(Deno.execPath(), {
-    args: [...args, "--no-lock", `--config=${TEST_CONFIG}`, cwd],
+    args: [...args, "--frozen", `--config=${TEST_CONFIG}`, cwd],
     cwd,
     env: { NO_COLOR: "1" },
   }).output();

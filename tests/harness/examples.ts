@@ -26,7 +26,7 @@ import { createNode } from "@devts/devts";
 import { define, DefinedObject, mount } from "@devts/devts/define";
 import { memoryStorage } from "@devts/devts/storage";
 const node = createNode({ cluster: "example", storage: memoryStorage() });
-const app = mount(node, {});
+const app = mount(node, { unused: define.errors({ Unused: class extends Error {} }) });
 await node.start();
 await node.close();`;
 
