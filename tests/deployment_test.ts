@@ -40,8 +40,8 @@ Deno.addSignalListener("SIGTERM", () => clearInterval(timer));
 /** Returns the program of the page, with load. */
 async function readProgram(): Promise<string> {
   const page = await Deno.readTextFile(new URL("docs/deploy/vms.md", ROOT));
-  const [, program = ""] = /^```ts ignore\n([^]*?)^```/m.exec(page) ?? [];
-  return program.replace("// Add features and handlers here.", LOAD);
+  const [, program = ""] = /^```ts ignore check\n([^]*?)^```/m.exec(page) ?? [];
+  return program.replace("// Mount your definitions here.", LOAD);
 }
 
 /** A running program. Disposing kills it. */

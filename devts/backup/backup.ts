@@ -28,17 +28,22 @@ const ATTEMPTS_AFTER_LOSS = 30;
 const MAX_LOSSES = 5;
 
 /**
- * Writes the objects, jobs, sessions, documents and coordinations of a running cluster into a file. It has every write
+ * Writes the objects, the features that build on them, and the coordinations of a running cluster into a file. It has every write
  * that was acknowledged before the call.
  *
  * On PostgreSQL and on one SQLite file, it is a snapshot: the whole cluster as of one moment. Otherwise it has each key
  * as of another moment, and the result has a warning, unless you pass `freeze`.
  *
- * Only its owner can read the file, as it holds session ids. It replaces an earlier backup once it is complete.
+ * Only its owner can read the file, as it holds session ids. It replaces an earlier backup when it is complete.
  *
- * @example Each night
+ * @example
  * ```ts ignore
- * await backup(node, `/backups/${new Date().toISOString().slice(0, 10)}.devts`);
+ * import { backup } from "@devts/devts/backup";
+ *
+ * const mails = define.jobs("mails", (to: string) => console.log(to));
+ *
+ * const { features } = await backup(node, "shop.devts");
+ * console.log(features[0]?.name); // prints mails/jobs
  * ```
  *
  * @param node Any node of the cluster that is no guest. It needs no features of its own.

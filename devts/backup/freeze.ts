@@ -13,6 +13,16 @@ import { mapAll } from "./parallel.ts";
  * Lets a cluster take calls again after a backup with `freeze`. Use it to abandon a move: what is written from
  * then on is not in that backup.
  *
+ * @example
+ * ```ts ignore
+ * import { backup, unfreeze } from "@devts/devts/backup";
+ *
+ * const mails = define.jobs("mails", (to: string) => console.log(to));
+ *
+ * await backup(node, "frozen.devts", { freeze: true });
+ * console.log(await unfreeze(node)); // prints [ 'mails/jobs' ]
+ * ```
+ *
  * @param node Any node of the cluster that is no guest.
  * @returns The names of the features that were frozen. Rejects if a restore has not finished.
  */

@@ -1,5 +1,5 @@
 /**
- * One backup for a whole cluster: its objects, jobs, sessions and documents. The same file moves them between one
+ * Backs up the data of a whole cluster into one file, and restores it. The same file moves the data between one
  * server, several servers and PostgreSQL. The commands `devts backup`, `devts restore` and `devts unfreeze` call
  * these functions.
  *

@@ -54,7 +54,12 @@ interface Contents extends Header, Trailer {
  *
  * @example
  * ```ts ignore
- * await restore(node, "shop.devts", { onProgress: ({ keys }) => console.log(keys) });
+ * import { backup, restore } from "@devts/devts/backup";
+ *
+ * const mails = define.jobs("mails", (to: string) => console.log(to));
+ *
+ * await backup(node, "before.devts");
+ * await restore(node, "before.devts", { overwrite: true });
  * ```
  *
  * @param node Any node of the cluster that is no guest. It needs no features of its own.

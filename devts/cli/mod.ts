@@ -103,6 +103,13 @@ Integers beyond 2^53 become strings. The first letters of an ID are enough.`;
 /**
  * Runs a command line.
  *
+ * @example
+ * ```ts ignore
+ * import { main } from "@devts/devts/cli";
+ *
+ * console.log(await main(["secret"])); // prints 0
+ * ```
+ *
  * @param args Name of a command, and its arguments.
  * @returns The exit code: 0, 1 if it failed, or 2 if the arguments are wrong.
  */

@@ -1,20 +1,6 @@
 /**
  * Shows a running cluster to people and to monitoring, over HTTP.
  *
- * @example A dashboard at http://127.0.0.1:9090
- * ```ts
- * import { createNode } from "@devts/devts";
- * import { inspect } from "@devts/devts/inspect";
- *
- * await using node = createNode({ cluster: "demo" });
- * await using server = Deno.serve(
- *   { hostname: "127.0.0.1", port: 0 },
- *   inspect(node),
- * );
- * const health = await fetch(`http://127.0.0.1:${server.addr.port}/health`);
- * console.assert(await health.text() === "ok\n");
- * ```
- *
  * @module
  */
 import {
@@ -102,6 +88,15 @@ export type InspectHandler = (
  *
  * The dashboard shows details of the nodes that call this function, whether or not they serve the
  * handler. One of them reads the backlogs of the cluster every 15 s, so that the dashboard can show their trend.
+ *
+ * @example
+ * ```ts ignore
+ * import { inspect } from "@devts/devts/inspect";
+ *
+ * const handler = inspect(node); // for your web server
+ * const response = await handler(new Request("http://localhost/ready"));
+ * console.log(response.status); // prints 200
+ * ```
  *
  * @throws {TypeError} If a credential has fewer than 16 characters, if both are equal, if `redact` is no function, or if
  * the node has a behaviour of another kind with the name `inspect`.

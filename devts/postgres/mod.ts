@@ -1,18 +1,6 @@
 /**
- * PostgreSQL as the storage of objects, jobs, sessions, documents and locks. Servers then need no disks and no
- * fixed ids, and find each other through the database.
- *
- * ```ts ignore
- * import { createNode } from "@devts/devts";
- * import { jobs } from "@devts/devts/jobs";
- * import { postgres } from "@devts/devts/storage/postgres";
- *
- * const { DATABASE_URL = "", CLUSTER_SECRET } = process.env;
- * const storage = postgres(DATABASE_URL);
- * const node = createNode({ cluster: "shop", secret: CLUSTER_SECRET, storage });
- * const mails = node.use("mails", jobs<string>());
- * await node.start();
- * ```
+ * Stores objects, jobs, topics, workflows and locks in PostgreSQL. Servers then need no disks and no fixed ids, and
+ * find each other through the database.
  *
  * @module
  */
@@ -74,7 +62,7 @@ export interface PostgresOptions {
   readonly password?: string | (() => string | PromiseLike<string>) | undefined;
   /**
    * `true` for a node that owns no keys, such as a web server beside workers. It never runs the methods and alarms
-   * of objects, or the steps of workflows. It runs only the handlers that it passes to `work` and `consume`.
+   * of objects, or the steps of workflows. By default, `mount` starts no handlers on it.
    *
    * It starts without the other servers. While none runs, new jobs, messages and runs wait in the database. Calls of
    * objects and sessions wait for a server, and fail at their time limit.
@@ -100,12 +88,24 @@ export interface PostgresOptions {
 
 /**
  * Creates a storage in PostgreSQL 13 or later, which all nodes of a cluster share. Pass it to `createNode`.
- * A change is acknowledged once the database has committed it.
+ * A change is acknowledged when the database has committed it.
  *
  * With a URL, each node opens a small pool with the package `pg`. Otherwise pass a pool of `pg`, postgres.js,
  * `Bun.SQL` or PGlite that nothing else uses, and close it after the node.
  *
  * If the database fails over to an asynchronous replica, acknowledged changes can be lost.
+ *
+ * @example
+ * ```ts ignore
+ * import process from "node:process";
+ * import { createNode } from "@devts/devts";
+ * import { postgres } from "@devts/devts/storage/postgres";
+ *
+ * const { DATABASE_URL = "", CLUSTER_SECRET: secret } = process.env;
+ * const node = createNode({ cluster: "shop", secret, storage: postgres(DATABASE_URL) });
+ * await node.start();
+ * await node.close();
+ * ```
  *
  * @throws {TypeError} If the URL or an option is malformed.
  */
