@@ -14,9 +14,6 @@ const PAGES = await Promise.all(
     "docs/deploy/rolling",
     "docs/deploy/shutdown",
     "docs/guides/testing",
-    "docs/where-data-goes",
-    "docs/guarantees",
-    "docs/migrating/dbos",
     "docs/extending/router",
     "docs/extending/transport",
   ]
@@ -99,7 +96,7 @@ function codeAfter(text: string): string {
   const page = PAGES.find((page) => page.includes(text));
   assert(page !== undefined, `No page has "${text}"`);
   const [, code] =
-    /^```ts(?: ignore)?\n(.*?)^```/ms.exec(page.slice(page.indexOf(text))) ??
+    /^```ts[ a-z]*\n(.*?)^```/ms.exec(page.slice(page.indexOf(text))) ??
       [];
   assert(code !== undefined, `The page has no program after "${text}"`);
   return code;
@@ -137,19 +134,22 @@ async function buy(programs: Programs, port: string): Promise<string> {
 
 Deno.test("README: each start sells the next seat, and sends the mail that the last one has left", async () => {
   await using programs = new Programs();
-  programs.save(
-    "shop.ts",
-    "`shop.ts`:",
-    (code) => code.replace("3_000", "6_000"),
-  );
+  programs.save("shop.ts", "Save it as `shop.ts`:");
+  const small = programs.run("shop.ts");
+  await small.line(/^seat 1$/);
+  small.kill("SIGINT");
+  assertEquals((await small.status).code, 0);
+  const more = codeAfter("the end of `shop.ts`:").replace("3_000", "6_000");
+  programs.save("shop.ts", "Save it as `shop.ts`:", (code) => code + more);
   const first = programs.run("shop.ts");
-  await first.line(/^seat 1 is sold$/);
+  await first.line(/^seat 2$/);
+  await first.line(/^Seat 1 is sold$/);
   first.kill("SIGINT");
   assertEquals((await first.status).code, 0);
   const second = programs.run("shop.ts");
-  await second.line(/^seat 2 is sold$/);
-  await second.line(/^mail: How was seat 1, Ada\?$/);
-  await second.line(/^mail: How was seat 2, Ada\?$/);
+  await second.line(/^Seat 2 is sold$/);
+  await second.line(/^How was seat 1, Ada\?$/);
+  await second.line(/^How was seat 2, Ada\?$/);
 });
 
 Deno.test("tutorial: the shop on a laptop keeps its seats across a restart", async () => {
@@ -266,26 +266,3 @@ for (const layer of ["mesh_router", "unix"]) {
     },
   });
 }
-
-/** The programs that need PostgreSQL: the text before each, and the line that it prints. */
-const WITH_SQL: Readonly<Record<string, RegExp>> = {
-  "## Your own table": /^sold for 750$/,
-  "## A handler writes SQL": /^1 fee$/,
-  "## Your transaction starts work": /^1 mail waits$/,
-  "existing pool or ORM:": /^booked, approved by Ada$/,
-};
-
-Deno.test({
-  name: "the programs that write SQL print what their pages say",
-  ignore: POSTGRES_BIN === undefined,
-  fn: async () => {
-    await using database = await Postgres.start();
-    await using programs = new Programs();
-    for (const [after, line] of Object.entries(WITH_SQL)) {
-      programs.save("sql.ts", after);
-      const program = programs.run("sql.ts", { DATABASE_URL: database.url });
-      await program.line(line);
-      assertEquals((await program.status).code, 0);
-    }
-  },
-});

@@ -102,7 +102,9 @@ for (const version of node ? [5, 7] : []) {
       const [, config] = /^```json\n(.*?)^```/ms.exec(text) ?? [];
       if (config) await save("tsconfig.json", config);
       // The others are parts of these.
-      for (const [, code] of text.matchAll(/^```ts ignore\n(.*?)^```/gms)) {
+      for (
+        const [, code] of text.matchAll(/^```ts ignore[ a-z]*\n(.*?)^```/gms)
+      ) {
         if (code?.includes("import { createNode")) {
           await save(`${count++}.ts`, code);
         }
