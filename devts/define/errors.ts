@@ -38,8 +38,14 @@ type Declarable<Classes> = {
 /** The part of `define` for errors. */
 export interface DefineErrors {
   /**
-   * Declares error classes, as in `define.errors({ SoldOut })`. Once this definition is mounted, their errors arrive
+   * Declares error classes, as in `define.errors({ SoldOut })`. When this definition is mounted, their errors arrive
    * as these classes from defined objects, jobs, steps and runs. The keys are stored with errors, so keep them.
+   *
+   * @example
+   * ```ts ignore
+   * class SoldOut extends Error {}
+   * const errors = define.errors({ SoldOut });
+   * ```
    */
   errors<Classes extends Declarable<Classes>>(
     classes: Classes,

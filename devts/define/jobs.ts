@@ -62,7 +62,15 @@ export type DefinedJobContext<Env = unknown> =
 
 /** The part of `define` for queues. */
 export interface DefineJobs<Env> {
-  /** Defines a queue with its handler. An attempt has a time limit of ten minutes by default. */
+  /**
+   * Defines a queue with its handler. An attempt has a time limit of ten minutes by default.
+   *
+   * @example
+   * ```ts ignore
+   * const mails = define.jobs("mails", (to: string) => `sent to ${to}`, { attempts: 5 });
+   * console.log(await app.mails.result(await app.mails.add("ada"))); // prints sent to ada
+   * ```
+   */
   jobs<T = void, R = void>(
     name: string,
     handler: (data: T, context: DefinedJobContext<Env>) => R | PromiseLike<R>,

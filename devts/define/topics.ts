@@ -61,7 +61,15 @@ export type DefinedBatchContext<T, Env = unknown> =
 
 /** The part of `define` for topics. */
 export interface DefineTopics<Env> {
-  /** Defines a compacted topic. It keeps the latest message of each key, and `undefined` deletes a key. */
+  /**
+   * Defines a compacted topic. It keeps the latest message of each key, and `undefined` deletes a key.
+   *
+   * @example
+   * ```ts ignore
+   * const prices = define.topic<number>("prices", { compact: true });
+   * await app.prices.publish(300, { key: "tea" });
+   * ```
+   */
   topic<T, I = T>(
     name: string,
     options: TopicOptions<T, I> & { readonly compact: true },
@@ -71,14 +79,36 @@ export interface DefineTopics<Env> {
     name: string,
     options?: TopicOptions<T, I>,
   ): TopicDefinition<T, I>;
-  /** Defines a consumer of a topic. By default, it retries a message until its handler succeeds. */
+  /**
+   * Defines a consumer of a topic. By default, it retries a message until its handler succeeds.
+   *
+   * @example
+   * ```ts ignore
+   * const sales = define.topic<string>("sales");
+   * const packing = define.consumer("packing", () => sales, (item) => console.log(item));
+   * await app.sales.publish("tea");
+   * await app.packing.caughtUp(); // prints tea
+   * ```
+   */
   consumer<T>(
     name: string,
     topic: TopicOfConsumer<T>,
     handler: (data: T, context: DefinedMessageContext<Env>) => unknown,
     options?: ConsumeOptions,
   ): Definition<Consumer<T>, Env>;
-  /** Defines a consumer whose handler gets several messages at once. It retries in the same way. */
+  /**
+   * Defines a consumer whose handler gets several messages at a time. By default, it retries them until the handler
+   * succeeds.
+   *
+   * @example
+   * ```ts ignore
+   * const report = define.batchConsumer("report", () => sales, (messages) => {
+   *   console.log(messages.map(({ data }) => data));
+   * });
+   * await app.sales.publish("tea");
+   * await app.report.caughtUp(); // prints [ 'tea' ]
+   * ```
+   */
   batchConsumer<T>(
     name: string,
     topic: TopicOfConsumer<T>,

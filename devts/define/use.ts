@@ -47,6 +47,14 @@ export interface DefineUse {
   /**
    * Takes the arguments of `node.use`, such as a rate limit or `jobs()`. The feature behaves as it does there.
    * Definitions can pass it to `direct`, and objects, queues, topics and workflows also to `publish` and `step.call`.
+   *
+   * @example
+   * ```ts ignore
+   * import { map } from "@devts/devts/state";
+   *
+   * const rates = define.use("rates", map<number>());
+   * await app.rates.set("EUR/NOK", 11.5);
+   * ```
    */
   use<Handle>(name: string, feature: Behaviour<Handle>): UsedDefinition<Handle>;
 }

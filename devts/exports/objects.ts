@@ -1,6 +1,7 @@
 /**
- * One owner for each key: rooms, documents, carts, agents. {@linkcode objects} gives each key of a
- * class one object in the cluster, which all nodes call.
+ * Gives each key, such as a room or a cart, one object in the cluster, which all nodes call. Define objects with
+ * `@devts/devts/define`. This entry has their {@linkcode Store}, their handle {@linkcode Objects}, the members that
+ * they inherit from {@linkcode KeyedObject}, and their errors.
  *
  * @module
  */

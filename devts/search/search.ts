@@ -47,6 +47,19 @@ const UNSEARCHED = /\/(?:topic|counts|alone [^/]+)$/;
  * Finds the objects, runs and jobs that have a text as their key, their id or the value of a label. `name=value` also
  * selects one label. The node needs no features of its own. Sessions and the messages of topics are not searched.
  *
+ * With `partial`, it continues without a server that has been silent for a third of `timeout`. On SQLite, it
+ * cannot know of a feature that no running node uses or stores.
+ *
+ * @example
+ * ```ts ignore
+ * import { search } from "@devts/devts/search";
+ *
+ * const mails = define.jobs("mails", (text: string) => console.log(text));
+ * await app.mails.add("Thank you", { id: "order-17" });
+ * const { items } = await search(node, "order-17");
+ * console.log(items[0]?.feature); // prints mails
+ * ```
+ *
  * @returns Rejects with a {@linkcode SearchError} if matches could be missing, unless `partial` is true.
  */
 export async function search<E extends object>(

@@ -1,6 +1,7 @@
 /**
  * Tests applications and custom stores. {@linkcode testClock} lets days pass in a test of objects, jobs, topics or
- * workflows. {@linkcode simulateStore} runs a store on simulated nodes, with partitions, crashes and wrong clocks.
+ * workflows. {@linkcode simulateStore} runs a store on simulated nodes, with network partitions, crashes and
+ * wrong clocks.
  *
  * @module
  */

@@ -41,6 +41,16 @@ export interface TestClock extends Disposable {
    * Lets `time` ms pass. On the way, it stops at each alarm, delayed job, retry, schedule and sleep of a workflow,
    * and waits for the handlers that these start. `advance(0)` only waits for the handlers that run.
    *
+   * @example
+   * ```ts ignore
+   * import { testClock } from "@devts/devts/testing";
+   *
+   * const mails = define.jobs("mails", (text: string) => console.log(text));
+   * using clock = testClock();
+   * await app.mails.add("A day later", { delay: 86_400_000 });
+   * await clock.advance(86_400_000); // prints A day later
+   * ```
+   *
    * @throws {Error} If a handler waits for more than 10 s of real time.
    */
   advance(time: number): Promise<void>;
@@ -52,17 +62,17 @@ export interface TestClock extends Disposable {
  * @example
  * ```ts
  * import { createNode } from "@devts/devts";
- * import { jobs } from "@devts/devts/jobs";
+ * import { define, mount } from "@devts/devts/define";
  * import { memoryStorage } from "@devts/devts/storage";
  * import { testClock } from "@devts/devts/testing";
  * import { assertEquals } from "@std/assert";
  *
  * using clock = testClock();
  * await using node = createNode({ cluster: "test", storage: memoryStorage() });
- * const reminders = node.use("reminders", jobs<string>());
  * const sent: string[] = [];
- * reminders.work((user) => void sent.push(user));
- * await reminders.add("ada", { delay: 86_400_000 });
+ * const reminders = define.jobs("reminders", (user: string) => void sent.push(user));
+ * const app = mount(node, { reminders });
+ * await app.reminders.add("ada", { delay: 86_400_000 });
  * await clock.advance(86_400_000);
  * assertEquals(sent, ["ada"]);
  * ```

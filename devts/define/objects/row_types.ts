@@ -50,41 +50,94 @@ export type ListedOutput<Rows, Prefix extends string> = RowOutput<
 /**
  * A {@linkcode Store} with declared rows. A write throws a `TypeError` if its value does not fit the schema. A read does so
  * if the stored value does not fit after its migrations, or is newer than the class.
+ *
+ * @example
+ * ```ts ignore
+ * import { z } from "zod";
+ *
+ * const rows = { coupon: z.string(), "item/*": z.string() };
+ * class Cart extends DefinedObject.withRows(rows) {}
+ * const carts = define.objects("carts", Cart);
+ * ```
  */
 export interface RowStore<Rows>
   extends Pick<Required<Store>, "clear" | "transaction"> {
-  /** Returns the value of a row, or `undefined` if there is none. */
+  /**
+   * Returns the value of a row, or `undefined` if there is none.
+   *
+   * @example
+   * ```ts ignore
+   * const coupon = this.store.get("coupon") ?? "none";
+   * ```
+   */
   get<Name extends RowName<keyof Rows>>(
     name: Name,
   ): RowOutput<Rows, Name> | undefined;
   /** Cannot be called. It lets code that takes any `Store` take this one. */
   get(this: "pass the name of a row"): never;
-  /** Sets a row. */
+  /**
+   * Sets a row.
+   *
+   * @example
+   * ```ts ignore
+   * this.store.set("coupon", "SPRING");
+   * ```
+   */
   set<Name extends RowName<keyof Rows>>(
     name: Name,
     value: RowInput<Rows, Name>,
   ): void;
   /** Cannot be called. */
   set(this: "pass the name of a row"): never;
-  /** Deletes a row. Returns false if there was none. */
+  /**
+   * Deletes a row. Returns false if there was none.
+   *
+   * @example
+   * ```ts ignore
+   * this.store.delete("coupon");
+   * ```
+   */
   delete(name: RowName<keyof Rows>): boolean;
   /** Cannot be called. */
   delete(this: "pass the name of a row"): never;
-  /** Sets a new row after all others that were appended with this prefix, and returns its name. */
+  /**
+   * Sets a new row after all others that were appended with this prefix, and returns its name.
+   *
+   * @example
+   * ```ts ignore
+   * const name = this.store.append("item/", "tea");
+   * console.log(this.store.get(name)); // prints tea
+   * ```
+   */
   append<Prefix extends FamilyName<Rows>>(
     prefix: Prefix,
     value: RowInput<Rows, `${Prefix}${string}`>,
   ): `${Prefix}${string}`;
   /** Cannot be called. */
   append(this: "pass a prefix"): never;
-  /** Returns the values of all rows whose names begin with a prefix, in the order of the names. */
+  /**
+   * Returns the values of all rows whose names begin with a prefix, in the order of the names.
+   *
+   * @example
+   * ```ts ignore
+   * for (const item of ["tea", "milk"]) this.store.append("item/", item);
+   * console.log(this.store.list("item/", { last: 1 })); // prints [ 'milk' ]
+   * ```
+   */
   list<Prefix extends FamilyName<Rows> | "">(
     prefix: Prefix,
     range?: RowRange,
   ): ListedOutput<Rows, Prefix>[];
   /** Returns the values of all rows. */
   list(): RowOutput<Rows, keyof Rows>[];
-  /** Returns the names and values of all rows whose names begin with a prefix, in order. */
+  /**
+   * Returns the names and values of all rows whose names begin with a prefix, in order.
+   *
+   * @example
+   * ```ts ignore
+   * for (const [name] of this.store.entries("item/")) this.store.delete(name);
+   * ```
+   */
   entries<Prefix extends FamilyName<Rows> | "">(
     prefix: Prefix,
     range?: RowRange,

@@ -60,10 +60,29 @@ export interface ObjectAddress<T> {
   readonly "~read": Methods<T, "read">;
 }
 
-/** The handle that `mount` returns for objects. */
+/**
+ * The handle that `mount` returns for objects.
+ *
+ * @example
+ * ```ts ignore
+ * class Cart extends DefinedObject {
+ *   add(item: string): void {
+ *     this.store.append("item/", item);
+ *   }
+ * }
+ * const carts = define.objects("carts", Cart);
+ * ```
+ */
 export interface ObjectsHandle<T extends DefinedObject>
   extends Omit<Objects<T>, "get"> {
-  /** Returns the object of a key, as {@linkcode Objects.get} does. */
+  /**
+   * Returns the object of a key, whose methods return promises. {@linkcode Objects.get} lists their errors.
+   *
+   * @example
+   * ```ts ignore
+   * await app.carts.get("ada", { idempotencyKey: "request-1" }).add("tea");
+   * ```
+   */
   get(key: string, options?: CallOptions): PlainMethods<T>;
 }
 
@@ -79,7 +98,14 @@ export interface ObjectsDefinition<T extends DefinedObject, Extra = unknown>
         : ObjectsHandle<T>) & Extra,
       T["env"]
     > {
-  /** Names one object, for `publish`, `step.call` or `read`. */
+  /**
+   * Names one object, for `publish`, `step.call` or `read`.
+   *
+   * @example
+   * ```ts ignore
+   * await step.call("gift", carts.at("ada")).add("tea");
+   * ```
+   */
   at(key: string): ObjectAddress<T>;
   /** The compiler's message for `publish` without a key. */
   readonly "~publish": { "the key is missing: add .at(key)": never };
@@ -91,7 +117,21 @@ export interface ObjectsDefinition<T extends DefinedObject, Extra = unknown>
 
 /** The part of `define` for objects. */
 export interface DefineObjects {
-  /** Defines objects with labels, whose handle has `find` and `count`. The function `labels` gets the declared rows. */
+  /**
+   * Defines objects with labels, whose handle has `find` and `count`. The function `labels` gets the declared rows.
+   *
+   * @example
+   * ```ts ignore
+   * class Order extends DefinedObject {
+   *   open(seller: string): void {
+   *     this.store.set("seller", seller);
+   *   }
+   * }
+   * const orders = define.objects("orders", Order, {
+   *   labels: (store) => ({ seller: store.get<string>("seller") }),
+   * });
+   * ```
+   */
   objects<T extends DefinedObject, L extends Labels>(
     name: string,
     Class: new () => T,

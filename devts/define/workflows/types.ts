@@ -39,18 +39,42 @@ export interface SendOptions extends EarlyOptions {
   readonly id?: string;
 }
 
-/** The handle of a defined workflow. */
+/**
+ * The handle of a defined workflow.
+ *
+ * @example
+ * ```ts ignore
+ * import type { DefinedStep } from "@devts/devts/define";
+ *
+ * type Step = DefinedStep<unknown, { paid: number }>;
+ * const orders = define.workflow("orders", async (step: Step, item: string) => {
+ *   return `${item} for ${(await step.waitFor("paid"))?.data}`;
+ * });
+ * ```
+ */
 export interface DefinedWorkflow<I, R, M, L = NoLabels>
   extends Omit<Workflow<I, R, M>, "send">, RunSearch<L> {
   /**
-   * Starts a run, and resolves to its id once the start is committed. A second start with that id and an equal input
+   * Starts a run, and resolves to its id when the start is committed. A second start with that id and an equal input
    * does nothing.
+   *
+   * @example
+   * ```ts ignore
+   * await app.orders.start("tea", { id: "order-17" });
+   * ```
    *
    * @returns Rejects with a `RunConflictError` if a run with another input has the id.
    */
   start(input: I, options?: StartOptions): Promise<string>;
   /**
    * Stores a message for {@linkcode DefinedStep.waitFor}.
+   *
+   * @example
+   * ```ts ignore
+   * const id = await app.orders.start("tea");
+   * await app.orders.send(id, "paid", 300);
+   * console.log(await app.orders.result(id)); // prints tea for 300
+   * ```
    *
    * @returns Resolves to false if the run is done or cancelled. Rejects with a `WorkflowError` if there is no such run,
    * unless the message may come `early`.
@@ -63,6 +87,12 @@ export interface DefinedWorkflow<I, R, M, L = NoLabels>
   /**
    * Aborts the steps that run, cancels the children, and then rejects all open and later steps that are not shielded.
    *
+   * @example
+   * ```ts ignore
+   * const id = await app.orders.start("tea");
+   * console.log(await app.orders.cancel(id)); // prints true
+   * ```
+   *
    * @returns Resolves to false if the run has ended, still awaits its steps for an earlier call, or does not exist.
    */
   cancel(id: string): Promise<boolean>;
@@ -70,7 +100,16 @@ export interface DefinedWorkflow<I, R, M, L = NoLabels>
 
 /** The messages that a run takes. */
 export interface Mailbox<M> {
-  /** Sends a message that the workflow has declared. One that finds no run is reported, unless it may come `early`. */
+  /**
+   * Sends a message that the workflow has declared. One that finds no run is reported, unless it may come `early`.
+   *
+   * @example
+   * ```ts ignore
+   * await step.do("pay", ({ publish }) => {
+   *   publish(orders.at("order-17")).send("paid", 300, { early: true });
+   * });
+   * ```
+   */
   send<N extends keyof M & string>(
     name: N,
     ...rest: WithData<M[N], EarlyOptions>
@@ -90,7 +129,16 @@ export interface WorkflowDefinition<I, R, M, Env, L = NoLabels>
   readonly "~publish": Use<WithData<I, { readonly id?: string }>, void>;
   /** The signature of `step.call` for it. */
   readonly "~step.call": Use<WithData<I, ChildRunOptions>, StepPromise<R>>;
-  /** Names one run. */
+  /**
+   * Names one run.
+   *
+   * @example
+   * ```ts ignore
+   * const payments = define.jobs("payments", (id: string, { publish }) => {
+   *   publish(orders.at(id)).send("paid", 300);
+   * });
+   * ```
+   */
   at(id: string): RunAddress<M>;
 }
 
@@ -114,9 +162,27 @@ export type Received<M, N> = N extends keyof M ? { readonly data: M[N] }
 /** The steps of a defined workflow. `M` has the data of each message by its name. */
 export interface DefinedStep<Env = unknown, M = NoMessages>
   extends Pick<Step, "runId" | "patched" | "progress"> {
-  /** The only steps that begin after a `cancel`. */
+  /**
+   * The only steps that begin after a `cancel`.
+   *
+   * @example
+   * ```ts ignore
+   * try {
+   *   await step.sleep("hold", 10);
+   * } finally {
+   *   await step.shielded.do("release", () => console.log("released")); // prints released
+   * }
+   * ```
+   */
   readonly shielded: Omit<DefinedStep<Env, M>, "shielded">;
-  /** Calls a function, retries it if it throws, and stores its result. Only such a function gets `env`. */
+  /**
+   * Calls a function, retries it if it throws, and stores its result. Only such a function gets `env`.
+   *
+   * @example
+   * ```ts ignore
+   * const code = await step.do("code", () => crypto.randomUUID());
+   * ```
+   */
   do<T>(name: string, work: StepWork<Env, T>): StepPromise<Stored<T>>;
   /** Calls a function as a step, with its own `attempts`, `backoff` or `runTimeout`. */
   do<T>(
@@ -124,20 +190,56 @@ export interface DefinedStep<Env = unknown, M = NoMessages>
     options: StepOptions,
     work: StepWork<Env, T>,
   ): StepPromise<Stored<T>>;
-  /** Awaits a job, a run or a method, which takes effect exactly once. */
+  /**
+   * Awaits a job, a run or a method, which takes effect exactly once.
+   *
+   * @example
+   * ```ts ignore
+   * const mails = define.jobs("mails", (text: string) => console.log(text));
+   * await step.call("confirm", mails, "Thank you"); // prints Thank you
+   * ```
+   */
   call<To extends StepTarget>(
     name: string,
     to: To,
     ...args: To["~step.call"]["args"]
   ): To["~step.call"]["result"];
-  /** Resolves after a time in ms, or at a date. Meanwhile, the run takes no memory. */
+  /**
+   * Resolves after a time in ms, or at a date. Meanwhile, the run takes no memory.
+   *
+   * @example
+   * ```ts ignore
+   * await step.sleep("pause", 50);
+   * ```
+   */
   sleep(name: string, time: number | Date): StepPromise<void>;
-  /** Resolves to the oldest unread message with this name or one of these names, or to `null` after `timeout` ms. */
+  /**
+   * Resolves to the oldest unread message with this name or one of these names, or to `null` after `timeout` ms.
+   *
+   * @example
+   * ```ts ignore
+   * const bills = define.workflow("bills", async (step: Step) => {
+   *   return await step.waitFor("paid", { timeout: 50 }) ? "paid" : "overdue";
+   * });
+   * console.log(await app.bills.result(await app.bills.start())); // prints overdue
+   * ```
+   */
   waitFor<const N extends (keyof M & string) | readonly (keyof M & string)[]>(
     name: N,
     options?: WaitOptions,
   ): StepPromise<Received<M, N> | null>;
-  /** Settles with the first of some steps. A wait that loses leaves its message to the next wait. Other losers go on. */
+  /**
+   * Settles with the first of some steps. A wait that loses leaves its message to the next wait. Other losers go on.
+   *
+   * @example
+   * ```ts ignore
+   * const { name } = await step.race({
+   *   sent: step.call("confirm", mails, "Thank you"),
+   *   late: step.sleep("deadline", 60_000),
+   * });
+   * console.log(name); // prints sent
+   * ```
+   */
   race<Steps extends Record<string, StepPromise<unknown>>>(
     steps: Steps,
   ): Promise<
@@ -148,15 +250,39 @@ export interface DefinedStep<Env = unknown, M = NoMessages>
       };
     }[keyof Steps]
   >;
-  /** Returns the time at which the latest step has ended, or else the run has started, in ms since 1970. Each replay gets the same. */
+  /**
+   * Returns the time at which the latest step has ended, or else the run has started, in ms since 1970. Each replay gets the same.
+   *
+   * @example
+   * ```ts ignore
+   * const deadline = new Date(step.now() + 86_400_000);
+   * ```
+   */
   now(): number;
-  /** Returns a number from 0 up to 1, like `Math.random()`. Each replay gets the same. It is not fit for secrets. */
+  /**
+   * Returns a number from 0 up to 1, like `Math.random()`. Each replay gets the same. It is not fit for secrets.
+   *
+   * @example
+   * ```ts ignore
+   * await step.sleep("jitter", Math.round(step.random() * 50));
+   * ```
+   */
   random(): number;
 }
 
 /** The part of `define` for workflows. */
 export interface DefineWorkflow<Env> {
-  /** Defines a workflow. Cancellation is permanent, and a wrong use of `step` fails the run, whatever the function catches. */
+  /**
+   * Defines a workflow. Cancellation is permanent, and a wrong use of `step` fails the run, whatever the function catches.
+   *
+   * @example
+   * ```ts ignore
+   * const welcome = define.workflow("welcome", async (step, user: string) => {
+   *   await step.call("greet", mails, `Hello, ${user}`);
+   * });
+   * await app.welcome.result(await app.welcome.start("Ada")); // prints Hello, Ada
+   * ```
+   */
   workflow<I = void, R = void, M = NoMessages, L extends RunLabels = NoLabels>(
     name: string,
     run: (step: DefinedStep<Env, M>, input: I) => R | PromiseLike<R>,

@@ -12,8 +12,12 @@ export interface ExclusiveWork<T> {
   /** The function to run. */
   readonly work: () => T | Promise<T>;
   /**
-   * If `true`, the work does not begin once the call has timed out or was aborted, and `exclusive` rejects with a
+   * If `true`, the work does not begin if the call has timed out or was aborted, and `exclusive` rejects with a
    * `TimeoutError`. That applies only if the method has done nothing else. If `false`, late work runs without a warning.
+   *
+   * Return or await the promise in that method, and do not share it with other calls. Put any cleanup in a `finally`
+   * around `exclusive`, not inside `work`. A retry with the same `idempotencyKey` keeps the place of a call that
+   * still waits. After a drop, it runs the method again. `expiredCalls` counts the drops.
    */
   readonly dropIfAbandoned: boolean;
 }
@@ -111,8 +115,20 @@ abstract class Publishing extends Base {}
  * the cluster only. Their arguments and results are data that the codec of the node encodes.
  *
  * An object is created at the first call of its key, and is evicted when it was not used for a
- * while. What it has to remember belongs into {@linkcode KeyedObject.store}. A method without `await`
+ * while. What it has to remember belongs in {@linkcode KeyedObject.store}. A method without `await`
  * runs to its end before another one of the object starts.
+ *
+ * `DefinedObject` extends this class.
+ *
+ * @example
+ * ```ts ignore
+ * class Room extends DefinedObject {
+ *   rename(title: string): void {
+ *     this.store.set("title", title);
+ *   }
+ * }
+ * const rooms = define.objects("rooms", Room);
+ * ```
  *
  * @typeParam E The events that {@linkcode KeyedObject.emit} sends to those who watch the key.
  */
@@ -176,8 +192,13 @@ export abstract class KeyedObject<E = unknown> extends Publishing {
   }
 
   /**
-   * Sends an event to all who watch the key, once the changes before it are committed. Each watcher gets
+   * Sends an event to all who watch the key, after the changes before it are committed. Each watcher gets
    * it once, in order.
+   *
+   * @example
+   * ```ts ignore
+   * this.emit("Ada has joined");
+   * ```
    */
   emit(event: E): void {
     this.#context.emit(event);
@@ -186,6 +207,11 @@ export abstract class KeyedObject<E = unknown> extends Publishing {
   /**
    * Sets the time at which `onAlarm` is called, in ms since 1970, or deletes it with `null`. An object
    * has one alarm. It is stored with the changes of this moment.
+   *
+   * @example
+   * ```ts ignore
+   * this.setAlarm(Date.now() + 60_000);
+   * ```
    */
   setAlarm(at: number | Date | null): void {
     this.#context.setAlarm(at === null ? null : Number(at));
@@ -195,7 +221,16 @@ export abstract class KeyedObject<E = unknown> extends Publishing {
    * Runs `work` after all earlier calls of this method have ended, for changes with an `await` in
    * between. Do not await it inside `work`: each would wait for the other. The inner one rejects after the
    * `timeout` of `objects()`, unless a callback of other code calls it, such as of a connection pool.
-   * Then only the log says so.
+   * Then it hangs until a restart.
+   *
+   * @example
+   * ```ts ignore
+   * await this.exclusive(async () => {
+   *   const last = this.store.get<Uint8Array>("hash") ?? [];
+   *   const next = await crypto.subtle.digest("SHA-256", Uint8Array.from(last));
+   *   this.store.set("hash", new Uint8Array(next));
+   * });
+   * ```
    */
   exclusive<T>(work: (() => T | Promise<T>) | ExclusiveWork<T>): Promise<T> {
     if (typeof work === "function") return this.#context.exclusive(work);
@@ -214,7 +249,23 @@ export abstract class KeyedObject<E = unknown> extends Publishing {
     return this.#context.exclusive(work);
   }
 
-  /** Is called at the time of the alarm, at least once, and never while an earlier call runs. If it fails, it is retried. */
+  /**
+   * Runs at the time of the alarm, at least once. It starts after the changes before it are committed, and never
+   * while an earlier call runs.
+   *
+   * If it throws, it is retried with backoff, unless the alarm was changed. If it crashes its process, the pauses
+   * grow to an hour. It has no time limit, but `slowHooks` counts a call that takes longer than `timeout`. If the
+   * next alarm is also overdue by that time, the node reports a failure.
+   *
+   * @example
+   * ```ts ignore
+   * class Reservation extends DefinedObject {
+   *   override onAlarm(): void {
+   *     this.store.clear(); // it has expired
+   *   }
+   * }
+   * ```
+   */
   onAlarm(): unknown {
     return;
   }
@@ -222,12 +273,33 @@ export abstract class KeyedObject<E = unknown> extends Publishing {
   /**
    * Is called before this object is evicted, as it was not used for a while. It can store fields that are
    * worth a write. If the node of the object fails or closes, it is not called.
+   *
+   * @example
+   * ```ts ignore
+   * class Page extends DefinedObject {
+   *   views = this.store.get<number>("views") ?? 0;
+   *   override onIdle(): void {
+   *     this.store.set("views", this.views);
+   *   }
+   * }
+   * ```
    */
   onIdle(): unknown {
     return;
   }
 
-  /** Returns what a new watcher gets first. Must return at once, without a promise. */
+  /**
+   * Returns what a new watcher gets first. It must not be `async`. If it throws, it is retried every 2 s.
+   *
+   * @example
+   * ```ts ignore
+   * class Poll extends DefinedObject {
+   *   override onWatch(): string[] {
+   *     return this.store.list<string>("vote/");
+   *   }
+   * }
+   * ```
+   */
   onWatch(): unknown {
     return;
   }

@@ -72,7 +72,7 @@ export interface ClassOptions extends ObjectsOptions {
    * Memory for these objects on each node, in bytes. Beyond it, the least recently used idle ones are evicted. An object
    * counts as 6 kB, 200 bytes for each row, and four times the length of its data.
    *
-   * By default, all features of a node share a third of the heap, once half of the heap is in use.
+   * By default, all features of a node share a third of the heap, when half of the heap is in use.
    */
   readonly maxMemory?: number;
 }
@@ -120,17 +120,29 @@ export interface KeysOptions {
 /**
  * The objects of a class, one for each key. Each lives on one node, which all nodes call.
  *
+ * @example
+ * ```ts ignore
+ * class Cart extends DefinedObject {
+ *   add(item: string): void {
+ *     this.store.append("item/", item);
+ *   }
+ * }
+ * const carts = define.objects("carts", Cart);
+ * ```
+ *
  * @typeParam T The class.
  */
 export interface Objects<T extends KeyedObject<never>> extends AsyncDisposable {
   /**
-   * Resolves once objects have owners, this node has its vote if it is a voter, and the replicas of lost
+   * Resolves when objects have owners, this node has its vote if it is a voter, and the replicas of lost
    * disks were made again. Wait for it before you restart the next node. If voters run without these
    * objects, as a new version of the application adds them, it resolves after 10 s. With `registers`, any
    * other node counts as a voter here.
    */
   readonly ready: Promise<void>;
-  /** The counters of this node. */
+  /**
+   * The counters of this node. While `partitionsWithoutOwner` is above 0, some calls wait.
+   */
   readonly counters: ObjectCounters;
   /** The keys with the most data among the objects in memory on this node, at most 10. */
   readonly largest: readonly KeySize[];
@@ -138,13 +150,23 @@ export interface Objects<T extends KeyedObject<never>> extends AsyncDisposable {
    * Returns the object of a key. Its methods reject with the error that the method has thrown, with
    * the same `name`, `message`, `code` and plain fields, or with an {@linkcode ObjectError}.
    *
-   * @throws {TypeError} If the key is no text of 1 to 1,024 characters.
+   * @example
+   * ```ts ignore
+   * await app.carts.get("ada", { idempotencyKey: "request-1" }).add("tea");
+   * ```
+   *
+   * @throws {TypeError} If the key is not a string of 1 to 1,024 characters.
    */
   get(key: string, options?: CallOptions): Remote<T>;
   /**
-   * Resolves once all that the object of a key has published so far has arrived: the jobs are in their queues, the
+   * Resolves when all that the object of a key has published so far has arrived: the jobs are in their queues, the
    * messages in their topics, and the durable calls have run. Rejects with the cause if a target refuses an item. That
    * item is still retried.
+   *
+   * @example
+   * ```ts ignore
+   * await app.carts.delivered("ada", { timeout: 5_000 });
+   * ```
    */
   delivered(
     key: string,
@@ -153,6 +175,16 @@ export interface Objects<T extends KeyedObject<never>> extends AsyncDisposable {
   /**
    * Calls back with the result of `onWatch`, and then with each event of the object. Dispose the
    * result to end that.
+   *
+   * If events could be missing, after a failover or a network partition, it calls `start` again.
+   *
+   * @example
+   * ```ts ignore
+   * using watcher = app.carts.watch("ada", {
+   *   start: (state) => console.log("so far:", state),
+   *   event: (event) => console.log("new:", event),
+   * });
+   * ```
    */
   watch(
     key: string,
@@ -162,11 +194,24 @@ export interface Objects<T extends KeyedObject<never>> extends AsyncDisposable {
    * Iterates over all keys that have data, in no particular order. Keys that are written or deleted
    * meanwhile may be missing. The loop ends with a {@linkcode TimeoutError} if servers with some of the
    * keys do not answer within the `timeout` of the objects.
+   *
+   * @example
+   * ```ts ignore
+   * await app.carts.get("ada").add("tea");
+   * for await (const key of app.carts.keys({ prefix: "a" })) {
+   *   console.log(key); // prints ada
+   * }
+   * ```
    */
   keys(options?: KeysOptions): AsyncIterable<string>;
   /**
-   * Hands the objects of this node over to others, and ends the behaviour. Calls that run get some
-   * time to end.
+   * Hands the objects of this node to other nodes, and ends the feature here. Running methods have 1.5 s to return
+   * and commit. `node.close()` does that for all features.
+   *
+   * @example
+   * ```ts ignore
+   * await app.carts.close();
+   * ```
    */
   close(): Promise<void>;
 }
@@ -177,12 +222,32 @@ export type EntryOf<T> = T extends LogObject<infer D, infer _> ? D : never;
 /**
  * The objects of a class that extends {@linkcode LogObject}.
  *
+ * @example
+ * ```ts ignore
+ * import { DefinedLogObject } from "@devts/devts/define";
+ *
+ * class Chat extends DefinedLogObject<string> {
+ *   say(line: string): void {
+ *     this.log.append(line);
+ *   }
+ * }
+ * const chats = define.objects("chats", Chat);
+ * ```
+ *
  * @typeParam T The class.
  */
 export interface LogObjects<T extends KeyedObject<never>> extends Objects<T> {
   /**
    * Iterates over the entries of a key, each once and in order, and then waits for new ones, through failovers. The loop
    * rejects with a {@linkcode LogError} if its next entries were deleted or replaced, and ends when the node closes.
+   *
+   * @example
+   * ```ts ignore
+   * await app.chats.get("lobby").say("hello");
+   * for await (const entry of app.chats.read("lobby", { follow: false })) {
+   *   console.log(entry.position, entry.data); // prints 0 hello
+   * }
+   * ```
    *
    * @throws {TypeError} If the key or an option is malformed.
    */

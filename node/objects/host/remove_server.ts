@@ -53,7 +53,9 @@ interface RemovalEvents {
  * then on. It is idempotent: after an interruption, call it again.
  *
  * @example Before a server is switched off
- * ```ts ignore
+ * ```ts ignore check
+ * import { removeServer } from "@devts/devts/objects";
+ *
  * await removeServer(node, "app-4", {
  *   onProgress: ({ left }) => console.log(`${left} partitions to move`),
  * });

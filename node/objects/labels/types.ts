@@ -95,10 +95,39 @@ export interface FoundPage<L = Labels> {
  * A feature with labels. A search sees each change that was acknowledged before it. It rejects with a
  * {@linkcode SearchError} while the servers relabel, if it needs an index, or if the function `labels` has failed for an
  * item that could match. `{ $error: true }` finds those items.
+ *
+ * @example
+ * ```ts ignore
+ * class Order extends DefinedObject {
+ *   open(seller: string): void {
+ *     this.store.set("seller", seller);
+ *   }
+ * }
+ * const orders = define.objects("orders", Order, {
+ *   labels: (store) => ({ seller: store.get<string>("seller") }),
+ * });
+ * ```
  */
 export interface Labelled<L = Labels> {
-  /** Returns a page of the items that have all these labels. Pass at least one label, and no `undefined`. */
+  /**
+   * Returns a page of the items that have all these labels. Pass at least one label, and no `undefined`.
+   *
+   * @example
+   * ```ts ignore
+   * await app.orders.get("o1").open("s1");
+   * const { items } = await app.orders.find({ seller: "s1" }, { limit: 10 });
+   * console.log(items[0]?.key); // prints o1
+   * ```
+   */
   find(where: Where<L>, options?: FindOptions): Promise<FoundPage<L>>;
-  /** Counts the items that have all these labels. Its cost grows with the result. */
+  /**
+   * Counts the items that have all these labels. Its cost grows with the result.
+   *
+   * @example
+   * ```ts ignore
+   * await app.orders.get("o1").open("s1");
+   * console.log(await app.orders.count({ seller: "s1" })); // prints 1
+   * ```
+   */
   count(where: Where<L>, options?: CountOptions): Promise<number>;
 }

@@ -4,6 +4,18 @@ import type { Sendable } from "../api/sendable.ts";
 /**
  * The history of an object: entries at the positions 0, 1, 2 and so on. Its changes are committed and undone together
  * with those of the store. Methods cannot read the entries, so these need not be in memory.
+ *
+ * @example
+ * ```ts ignore
+ * import { DefinedLogObject } from "@devts/devts/define";
+ *
+ * class Chat extends DefinedLogObject<string> {
+ *   say(line: string): void {
+ *     this.log.append(line);
+ *   }
+ * }
+ * const chats = define.objects("chats", Chat);
+ * ```
  */
 export interface Log<T> {
   /** Position of the oldest entry. */
@@ -13,12 +25,22 @@ export interface Log<T> {
   /**
    * Adds an entry, and returns its position.
    *
+   * @example
+   * ```ts ignore
+   * console.log(this.log.append("hello"), this.log.end); // prints 0 1
+   * ```
+   *
    * @throws {TypeError} If the entry is `undefined`, or cannot be encoded.
    * @throws {RangeError} If the entry is too long, or the object would take more than 1 GiB on several replicas.
    */
   append(data: Sendable<T, "value">): number;
   /**
    * Deletes the entries before a position. The others keep their positions, and `trim(log.end)` deletes all.
+   *
+   * @example
+   * ```ts ignore
+   * this.log.trim(this.log.end - 1_000); // keeps the last 1,000
+   * ```
    *
    * @throws {TypeError} If the position is neither an integer nor `Infinity`.
    */

@@ -79,16 +79,29 @@ export interface Publisher {
    * Adds a job to a queue, or publishes a message to a topic, if the changes of this moment commit: exactly once,
    * and in the order of the calls. The options are those of `add` or `publish` there.
    *
+   * @example
+   * ```ts ignore
+   * import { KeyedObject, objects } from "@devts/devts/objects";
+   *
+   * const mails = define.jobs("mails", (text: string) => console.log(text));
+   * class Order extends KeyedObject {
+   *   confirm(): void {
+   *     this.publish(app.mails, "Thank you");
+   *   }
+   * }
+   * await node.use("orders", objects(Order)).get("o1").confirm();
+   * ```
+   *
    * @throws {TypeError | RangeError} If the data or an option is refused, or 100,000 items or 128 MiB already wait.
    */
   publish<A extends PublishArguments<A[0]>>(...args: A): void;
   /**
-   * Makes a **durable call** in the same way: `publish(accounts.get("ada"), "deposit", 5)`. The method must not be
+   * Makes a **durable call** with the commit: `publish(accounts.get("ada"), "deposit", 5)`. The method must not be
    * `async`, and runs as a transaction. If it throws, it is retried, and later calls to that key wait for it. A
    * `PermanentError` drops it.
    */
   publish<const A extends CallArguments<A[0], A[1]>>(...args: A): void;
-  /** Starts a run in the same way, or sends it a message: `publish(orders, data, { id, message: "paid" })`. */
+  /** Starts a run with the commit, or sends it a message: `publish(orders, data, { id, message: "paid" })`. */
   publish<A extends RunArguments<A[0]>>(...args: A): void;
   /** Takes no further calls. The compiler reports only the last overload, so this one names the mistake. */
   publish<const A extends unknown[]>(...args: ExpectedArguments<A>): void;

@@ -42,39 +42,108 @@ export interface RowRange {
  * at once.
  *
  * Changes that are made without an `await` between them are stored together. Replies and events leave
- * the object once the changes before them are committed, so there is nothing to wait for. Values are data
+ * the object after the changes before them are committed, so there is nothing to wait for. Values are data
  * that the codec of the node encodes. Returned values are frozen, and dates and bytes in them are copies:
  * to change a value, set another.
  *
- * If a method without `await` ends with an error of the store, its changes are undone. If it throws an error of its
- * own, they stay, except those of a {@linkcode Store.transaction} that the error ends. The log warns if a change
- * outside any transaction stays that way.
+ * In a defined class, any error undoes the changes of a method that is not `async`. In a class of `objects()`, only
+ * an error of the store does so. {@linkcode Store.transaction} undoes changes in all other cases.
+ *
+ * @example
+ * ```ts ignore
+ * class Cart extends DefinedObject {
+ *   add(item: string): void {
+ *     this.store.append("item/", item);
+ *   }
+ * }
+ * const carts = define.objects("carts", Cart);
+ * ```
  */
 export interface Store {
-  /** Returns the value of a row, or `undefined` if there is none. */
+  /**
+   * Returns the value of a row, or `undefined` if there is none.
+   *
+   * It does not check that the value has the type `T`.
+   *
+   * @example
+   * ```ts ignore
+   * const coupon = this.store.get<string>("coupon") ?? "none";
+   * ```
+   */
   get<T>(name: string): T | undefined;
   /**
    * Sets a row. The compiler reports functions and methods in the value. It cannot do that for a type
    * parameter: in generic code, write `set<unknown>(…)`.
    *
+   * @example
+   * ```ts ignore
+   * this.store.set("coupon", "SPRING");
+   * ```
+   *
    * @throws {TypeError} If the value is `undefined`, or cannot be encoded.
    * @throws {RangeError} If the value is too long, or all rows would take more than 1 GiB.
    */
   set<T>(name: string, value: Sendable<T, "value">): void;
-  /** Deletes a row. Returns false if there was none. */
+  /**
+   * Deletes a row. Returns false if there was none.
+   *
+   * @example
+   * ```ts ignore
+   * this.store.delete("coupon");
+   * ```
+   */
   delete(name: string): boolean;
-  /** Sets a new row after all others that were appended with this prefix, as `set` does, and returns its name. */
+  /**
+   * Sets a new row after all others that were appended with this prefix, as `set` does, and returns its name.
+   *
+   * @example
+   * ```ts ignore
+   * const name = this.store.append("item/", "tea");
+   * console.log(this.store.get(name)); // prints tea
+   * ```
+   */
   append<T>(prefix: string, value: Sendable<T, "value">): string;
-  /** Returns the values of all rows whose names begin with a prefix, in the order of the names. */
+  /**
+   * Returns the values of all rows whose names begin with a prefix, in the order of the names.
+   *
+   * @example
+   * ```ts ignore
+   * for (const item of ["tea", "milk"]) this.store.append("item/", item);
+   * console.log(this.store.list("item/", { last: 1 })); // prints [ 'milk' ]
+   * ```
+   */
   list<T>(prefix?: string, range?: RowRange): T[];
-  /** Returns the names and values of all rows whose names begin with a prefix, in order. */
+  /**
+   * Returns the names and values of all rows whose names begin with a prefix, in order.
+   *
+   * @example
+   * ```ts ignore
+   * for (const [name] of this.store.entries("item/")) this.store.delete(name);
+   * ```
+   */
   entries<T>(prefix?: string, range?: RowRange): [name: string, value: T][];
-  /** Deletes all rows, the alarm, and the log of a `LogObject`. An object without any takes no space. */
+  /**
+   * Deletes all rows, the alarm and the object's log. An object without any takes no space. Items that it has
+   * published are still delivered.
+   *
+   * @example
+   * ```ts ignore
+   * this.store.clear();
+   * ```
+   */
   clear(): void;
   /**
-   * Runs `work`, and returns its result. If it throws, its rows, its alarm, its events and its published items are
+   * Runs `work`, and returns its result. If it throws, its rows, log entries, alarm, events and published items are
    * undone. Fields of the object and calls to others are not. Transactions can be nested. `this.store` always has this
    * method. A stand-in for a store, as in a test, need not.
+   *
+   * @example
+   * ```ts ignore
+   * this.store.transaction(() => {
+   *   this.store.append("item/", "tea");
+   *   if (this.store.list("item/").length > 100) throw new Error("is full");
+   * });
+   * ```
    *
    * @throws {TypeError} If `work` is `async`, or returns a promise.
    */
