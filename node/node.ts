@@ -218,6 +218,12 @@ export class Node<E extends object = AnyEvents> implements AsyncDisposable {
    * {@linkcode Node.use} with a `ready` promise. Until then, `/ready` answers 503, and the log says what
    * the node waits for. Further calls wait for the same start.
    *
+   * @example
+   * ```ts ignore
+   * await node.start({ listen: "tcp://127.0.0.1:0" });
+   * console.log(node.addresses); // other nodes pass these as `join`
+   * ```
+   *
    * @throws {StorageError} If the storage cannot be used as it is configured, as with a wrong password.
    * @throws {JoinError} If other nodes refuse this one, or share its database from another host while it has
    * no secret.
@@ -237,6 +243,11 @@ export class Node<E extends object = AnyEvents> implements AsyncDisposable {
    *
    * Outside loopback, this requires a secret, an identity or `insecure: true`. Otherwise
    * anyone who can connect could read and send all events.
+   *
+   * @example
+   * ```ts ignore
+   * const address = await node.listen("tcp://127.0.0.1:0");
+   * ```
    *
    * @returns The address with its actual port, for other nodes to join.
    * @throws {ConnectionError} If the node cannot, or must not, listen on the address.
@@ -262,6 +273,12 @@ export class Node<E extends object = AnyEvents> implements AsyncDisposable {
    * A router with links of its own, such as `natsRouter`, needs no addresses: call
    * `join()`.
    *
+   * @example
+   * ```ts ignore
+   * await using caller = createNode({ cluster: node.cluster });
+   * console.log(await caller.join(await node.listen("tcp://127.0.0.1:0"))); // prints 1
+   * ```
+   *
    * @returns The number of entry nodes that answered, and of nodes that such a router
    * found. With 0, this node is the first of its cluster.
    * @throws {JoinError} If each entry node that is up refused this node, and none may still
@@ -278,6 +295,11 @@ export class Node<E extends object = AnyEvents> implements AsyncDisposable {
   /**
    * Handles all events whose names match a pattern. `context.name` is the name of the
    * event. Check the data, as each event has its own type.
+   *
+   * @example
+   * ```ts ignore
+   * node.on("order.>", (data, { name }) => console.log(name, data));
+   * ```
    *
    * @returns Dispose it to remove the handler.
    */
@@ -303,6 +325,11 @@ export class Node<E extends object = AnyEvents> implements AsyncDisposable {
    *
    * In a group, each event goes to one member, which may be the sending node. Names may
    * contain dots: see {@linkcode NamePattern}.
+   *
+   * @example
+   * ```ts ignore
+   * node.on("price", (article) => article === "tea" ? 3 : 5, { group: "shops" });
+   * ```
    *
    * @returns Dispose it to remove the handler.
    * @throws {TypeError} If the name or the group is malformed.
@@ -336,6 +363,11 @@ export class Node<E extends object = AnyEvents> implements AsyncDisposable {
   /**
    * Observes all events whose names match a pattern. Check the data, as each event has its
    * own type.
+   *
+   * @example
+   * ```ts ignore
+   * node.observe(">", (data, { name }) => console.log(name, data));
+   * ```
    */
   observe(pattern: NamePattern, handler: Handler): Disposable;
   /**
@@ -345,8 +377,7 @@ export class Node<E extends object = AnyEvents> implements AsyncDisposable {
    *
    * An observer cannot reply or acknowledge. It does not count as a handler for
    * {@linkcode Node.ready}, for the outcome of `emit`, or for groups. Requests and events
-   * of behaviours are not copied. Nodes of version 0.1.0 send no copies, and guests get
-   * none.
+   * of behaviours are not copied. Guests get no copies.
    *
    * @example A log of all orders
    * ```ts
@@ -384,6 +415,11 @@ export class Node<E extends object = AnyEvents> implements AsyncDisposable {
    * events have their own names, separate from those of the program's events. If a callback
    * throws or rejects, the node logs the error and fires `error`.
    *
+   * @example
+   * ```ts ignore
+   * node.onSystem("leave", ({ member, reason }) => console.log(member.id, reason));
+   * ```
+   *
    * @returns Dispose it to remove the callback.
    */
   onSystem<K extends SystemEventName>(
@@ -405,6 +441,12 @@ export class Node<E extends object = AnyEvents> implements AsyncDisposable {
    * Relays may forward the event to all nodes; those without a handler skip it. If the
    * contract of a node does not fit the event, the node does not get it, and the outcome
    * does not count it.
+   *
+   * @example
+   * ```ts ignore
+   * node.on("order.new", (order) => console.log(order));
+   * await node.emit("order.new", { id: 7 }, { self: true });
+   * ```
    *
    * @returns Resolves at once, or when congested links have room again. Rejects with a
    * `RangeError` if the server of the router does not accept data of this length. `send`,
@@ -432,6 +474,11 @@ export class Node<E extends object = AnyEvents> implements AsyncDisposable {
   /**
    * Sends an event to one node, which may be this one.
    *
+   * @example
+   * ```ts ignore
+   * await node.send(node.id, "order.new", { id: 7 });
+   * ```
+   *
    * @returns Resolves at once, or when the link has room again. Rejects with a
    * `NodeUnreachableError` if there is no route to the node.
    * @throws {TypeError} If the data cannot be encoded.
@@ -457,6 +504,12 @@ export class Node<E extends object = AnyEvents> implements AsyncDisposable {
 
   /**
    * Sends an event to one node, which may be this one, and waits for the reply.
+   *
+   * @example
+   * ```ts ignore
+   * node.on("price", () => 3);
+   * console.log(await node.request(node.id, "price", "tea")); // prints 3
+   * ```
    *
    * @returns Resolves to the reply. Rejects with a `NodeUnreachableError` if there is no
    * route to the node, with a {@linkcode RequestError} if there is no reply, and with the
@@ -492,6 +545,12 @@ export class Node<E extends object = AnyEvents> implements AsyncDisposable {
    * Sends a request to one of the nodes that handle it, and waits for the reply. If handlers are in
    * a group, its strategy chooses the node. Otherwise, it is this node, or else the nearest one.
    * If that node has certainly not run the request, the next one gets it.
+   *
+   * @example
+   * ```ts ignore
+   * node.on("price", () => 3); // on any node
+   * console.log(await node.call("price", "tea", { timeout: 2_000 })); // prints 3
+   * ```
    *
    * @returns Resolves to the reply. Rejects with a {@linkcode RequestError} if there is none: the
    * reason is `unhandled` if no node handles the name. Rejects with the signal's reason if it
@@ -596,10 +655,10 @@ export class Node<E extends object = AnyEvents> implements AsyncDisposable {
    * shop.on("price", () => 7);
    * await shop.start();
    *
-   * await using buyer = createNode({ cluster: "demo", logger: console });
-   * await buyer.start({ join: shop.addresses });
-   * await buyer.ready({ handles: "price" });
-   * for await (const { from, data } of buyer.requestMany("price", "tea")) {
+   * await using node = createNode({ cluster: "demo", logger: console });
+   * await node.start({ join: shop.addresses });
+   * await node.ready({ handles: "price" });
+   * for await (const { from, data } of node.requestMany("price", "tea")) {
    *   assertEquals([from, data], ["shop", 7]);
    * }
    * ```
@@ -637,14 +696,7 @@ export class Node<E extends object = AnyEvents> implements AsyncDisposable {
    * If it is dropped, the sender gets a failure.
    *
    * @example
-   * ```ts
-   * import { createNode } from "@devts/devts";
-   *
-   * interface Events {
-   *   temperature(celsius: number): void;
-   * }
-   *
-   * await using node = createNode<Events>({ cluster: "demo", logger: console });
+   * ```ts ignore
    * using feed = node.events("temperature", { limit: 10 });
    * await node.send(node.id, "temperature", 21);
    * for await (const { data, from } of feed) {
@@ -681,6 +733,14 @@ export class Node<E extends object = AnyEvents> implements AsyncDisposable {
    * Adds a behaviour: a store, presence, or one of your own. It communicates with the
    * behaviours of the same name on other nodes, and ends with this node.
    *
+   * @example
+   * ```ts ignore
+   * import { map } from "@devts/devts/state";
+   *
+   * const prices = node.use("prices", map<number>());
+   * await prices.set("tea", 3);
+   * ```
+   *
    * @param name Name of the behaviour: 1 to 64 characters without `/`, unique on this node.
    * @returns The result of the behaviour.
    * @throws {TypeError} If the name is malformed or in use.
@@ -704,6 +764,16 @@ export class Node<E extends object = AnyEvents> implements AsyncDisposable {
    * Revokes the key of a node and closes the link to it. From now on, this node does not
    * trust that key, even if other members do. This lasts until this node closes. Also
    * revoke the key on the other nodes, and list its id in `trust.revoked` at later starts.
+   *
+   * @example
+   * ```ts ignore
+   * import { createIdentity, encodePublicKey } from "@devts/devts/protocol/identity";
+   *
+   * const [{ identity }, { identity: stolen }] = [await createIdentity(), await createIdentity()];
+   * const trust = { keys: [encodePublicKey(stolen.key)] };
+   * await using server = createNode({ cluster: "demo", identity, trust });
+   * server.revoke(stolen.id);
+   * ```
    *
    * @throws {TypeError} If this node was created without `trust`, so that it checks no
    * keys.
@@ -735,6 +805,15 @@ export class Node<E extends object = AnyEvents> implements AsyncDisposable {
    * The handler of the other node gets the stream after all events that were sent to that
    * node before. Messages of the stream may overtake later events, and the other way round.
    *
+   * @example
+   * ```ts ignore
+   * node.onStream("echo", (stream) => stream.readable.pipeTo(stream.writable));
+   * const stream = await node.openStream(node.id, "echo");
+   * await stream.send("hello");
+   * await stream.close();
+   * console.log(await stream.receive()); // prints hello
+   * ```
+   *
    * @returns Resolves when the other node has accepted the stream. Rejects with a
    * `NodeUnreachableError` if there is no route to the node, with a {@linkcode StreamError}
    * if it does not accept, and with the signal's reason if it aborts.
@@ -762,6 +841,14 @@ export class Node<E extends object = AnyEvents> implements AsyncDisposable {
    * The stream stays open after the handler has returned. It ends when both ends have
    * closed it, or when one has aborted it. If the handler throws or rejects, the node
    * aborts the stream, counts the error and fires the system event `error`.
+   *
+   * @example
+   * ```ts ignore
+   * node.onStream("upload", async (stream) => {
+   *   for await (const part of stream) console.log(part);
+   *   await stream.close();
+   * });
+   * ```
    *
    * @returns Dispose it to remove the handler. Open streams stay open.
    * @throws {TypeError} If the name already has a handler.
@@ -794,11 +881,11 @@ export class Node<E extends object = AnyEvents> implements AsyncDisposable {
    * import { assertEquals } from "@std/assert";
    *
    * await using ada = createNode({ cluster: "demo", id: "ada" });
-   * await using bob = createNode({ cluster: "demo", id: "bob" });
+   * await using node = createNode({ cluster: "demo", id: "bob" });
    * await ada.start();
-   * await bob.start({ join: ada.addresses });
+   * await node.start({ join: ada.addresses });
    *
-   * const { how, why, links } = bob.explain("ada");
+   * const { how, why, links } = node.explain("ada");
    * assertEquals([how, why], ["link", "there is a link to it"]);
    * assertEquals(links.map(({ state, queued }) => [state, queued]), [["open", 0]]);
    * ```
@@ -812,6 +899,11 @@ export class Node<E extends object = AnyEvents> implements AsyncDisposable {
    * router and its membership know. With `mapRouter`, that is the whole network. Other
    * routers know which nodes they can reach, and through which neighbour. `topologySvg` of
    * `@devts/routing/picture` draws it.
+   *
+   * @example
+   * ```ts ignore
+   * const { nodes, links } = node.topology();
+   * ```
    */
   topology(): Topology {
     return this.#messenger.network.explainer.topology();
@@ -819,6 +911,11 @@ export class Node<E extends object = AnyEvents> implements AsyncDisposable {
 
   /**
    * Replaces the metadata of this node, and announces it to the others.
+   *
+   * @example
+   * ```ts ignore
+   * node.update({ region: "eu" });
+   * ```
    *
    * @throws {TypeError} If the metadata cannot be encoded.
    * @throws {RangeError} If the metadata takes more than 512 bytes.
@@ -832,7 +929,7 @@ export class Node<E extends object = AnyEvents> implements AsyncDisposable {
    * Waits until the cluster meets some conditions: a number of members, or handlers for
    * some events.
    *
-   * @example Work starts once somebody does it
+   * @example Work starts when somebody does it
    * ```ts
    * import { createNode } from "@devts/devts";
    *
@@ -840,10 +937,10 @@ export class Node<E extends object = AnyEvents> implements AsyncDisposable {
    * worker.on("order.new", () => {}, { group: "workers" });
    * await worker.start();
    *
-   * await using shop = createNode({ cluster: "demo", logger: console });
-   * await shop.start({ join: worker.addresses });
-   * await shop.ready({ members: 1, handles: "order.new" });
-   * await shop.emit("order.new", { id: 7 });
+   * await using node = createNode({ cluster: "demo", logger: console });
+   * await node.start({ join: worker.addresses });
+   * await node.ready({ members: 1, handles: "order.new" });
+   * await node.emit("order.new", { id: 7 });
    * ```
    *
    * @returns Resolves when all conditions are met. Rejects with a {@linkcode ReadyError}
@@ -879,6 +976,11 @@ export class Node<E extends object = AnyEvents> implements AsyncDisposable {
    * sent. This node does not wait for a handler that awaits this call, unless the handler
    * has awaited something else before: the node cannot notice that.
    *
+   * @example
+   * ```ts ignore
+   * if (!await node.drain({ timeout: 5_000 })) console.log("work was left");
+   * ```
+   *
    * @returns Resolves when the node is closed: to `true` if all work had finished and no
    * behaviour failed.
    * @throws {RangeError} If the timeout is out of range.
@@ -891,6 +993,11 @@ export class Node<E extends object = AnyEvents> implements AsyncDisposable {
   /**
    * Sends the queued events and a goodbye, and closes all links, listeners and timers. Open
    * requests reject. It takes at most 5 s, and further calls return the same promise.
+   *
+   * @example
+   * ```ts ignore
+   * await node.close();
+   * ```
    */
   close(): Promise<void> {
     return this.#messenger.close();

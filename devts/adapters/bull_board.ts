@@ -1,16 +1,24 @@
 /**
- * Shows a queue of `jobs()` in [Bull Board](https://github.com/felixmosh/bull-board), the web interface that
+ * Shows a job queue in [Bull Board](https://github.com/felixmosh/bull-board), the web interface that
  * users of BullMQ know. Install `@bull-board/api` and the package for your web framework.
  *
  * @example With Express
  * ```ts ignore
+ * import { createBullBoard } from "@bull-board/api";
+ * import { ExpressAdapter } from "@bull-board/express";
+ * import { JobsAdapter } from "@devts/devts/adapters/bull-board";
+ * import express from "express";
+ *
+ * const mails = define.jobs("mails", (to: string) => console.log(to));
+ * const requireAdmin: express.RequestHandler = (_, response) => void response.sendStatus(403); // your own check
+ *
  * const serverAdapter = new ExpressAdapter().setBasePath("/admin/queues");
  * createBullBoard({
- *   queues: [new JobsAdapter(mails)],
+ *   queues: [new JobsAdapter(app.mails)],
  *   serverAdapter,
  *   options: { uiConfig: { hideRedisDetails: true } },
  * });
- * app.use("/admin/queues", requireAdmin, serverAdapter.getRouter());
+ * express().use("/admin/queues", requireAdmin, serverAdapter.getRouter());
  * ```
  *
  * @module

@@ -258,14 +258,24 @@ export function expressSessionStore<C extends StoreClass>(
 }
 
 /**
- * Returns a store for `@fastify/session`, with the guarantees of {@linkcode expressSessionStore}:
- * `app.register(session, { store: fastifySessionStore(all), secret })`.
+ * Returns a store for `@fastify/session`, with the guarantees of {@linkcode expressSessionStore}.
  *
  * From version 11.2 on, nothing is saved if the session has expired or ended during the request, or another request
  * has regenerated it. Your own `save()`, `regenerate()` or `set` then fails with `ENOENT`. The automatic save does
  * not fail, but clears the cookie.
  *
  * Sessions and results of the store's `get` have a field `devts:origin`, which tracks changes. JSON omits it.
+ *
+ * @example
+ * ```ts ignore
+ * import { fastifySessionStore } from "@devts/devts/adapters/express-session";
+ * import cookie from "@fastify/cookie";
+ * import fastifySession from "@fastify/session";
+ * import fastify from "fastify";
+ *
+ * const secret = "the key of the cookies, of 32 characters or more";
+ * await fastify().register(cookie).register(fastifySession, { store: fastifySessionStore(all), secret });
+ * ```
  */
 export function fastifySessionStore(sessions: Sessions): FastifySessionStore {
   return new SessionStore(sessions);

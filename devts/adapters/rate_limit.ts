@@ -131,8 +131,17 @@ export interface FastifyRateLimitOptions {
 }
 
 /**
- * Returns the options for `@fastify/rate-limit`: `app.register(limiter, fastifyRateLimitOptions(requests))`.
+ * Returns the options for `@fastify/rate-limit`.
  * The rule of `requests` is the default. Routes with their own `max` or `timeWindow` are counted apart.
+ *
+ * @example
+ * ```ts ignore
+ * import { fastifyRateLimitOptions } from "@devts/devts/adapters/rate-limit";
+ * import fastifyLimiter from "@fastify/rate-limit";
+ * import fastify from "fastify";
+ *
+ * await fastify().register(fastifyLimiter, fastifyRateLimitOptions(requests));
+ * ```
  */
 export function fastifyRateLimitOptions(
   requests: RateLimit,

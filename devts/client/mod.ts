@@ -15,7 +15,32 @@ import type {
 export type * from "./types.ts";
 
 /**
- * Returns a client that gets each `Date` as a `Date`, and a result of `undefined` as that.
+ * Returns a client of the gateway at a URL. Its calls are retried and take effect once.
+ * With `exact`, it gets each `Date` as a `Date`, and a result of `undefined` as that.
+ *
+ * @example
+ * ```ts ignore
+ * import { createNode } from "@devts/devts";
+ * import { client } from "@devts/devts/client";
+ * import { define, DefinedObject, mount } from "@devts/devts/define";
+ * import { gateway } from "@devts/devts/gateway";
+ * import { memoryStorage } from "@devts/devts/storage";
+ *
+ * class Room extends DefinedObject<unknown, string> {
+ *   override onWatch(): string[] {
+ *     return this.store.list<string>("line/");
+ *   }
+ * }
+ * await using node = createNode({ cluster: "chat", storage: memoryStorage() });
+ * const app = mount(node, { rooms: define.objects("rooms", Room) });
+ * const api = gateway({
+ *   authorize: () => ({ id: "ada" }),
+ *   objects: { rooms: { objects: app.rooms, watch: (_user, key) => key === "lobby" } },
+ * });
+ *
+ * // In the page, which imports only the type of `api`:
+ * const chat = client<typeof api>("http://localhost/api", { exact: true });
+ * ```
  *
  * @typeParam G The type of the result of `gateway()`.
  */
@@ -26,15 +51,6 @@ export function client<G extends { readonly definition?: unknown }>(
 /**
  * Returns a client of the gateway at a URL. Its calls are retried and take effect once. Its watches share
  * one connection, also with the user's other tabs, and reconnect.
- *
- * @example
- * ```ts ignore
- * import type { handler } from "./server.ts";
- *
- * const room = client<typeof handler>("/api").rooms("lobby");
- * room.watch({ start: showAll, event: showOne });
- * await room.say("hello");
- * ```
  *
  * @typeParam G The type of the result of `gateway()`.
  */
@@ -48,6 +64,13 @@ export function client(url: string | URL, options: ClientOptions = {}): object {
 
 /**
  * Keeps the state of an object up to date while it has subscribers, for `useSyncExternalStore` and the like.
+ *
+ * @example
+ * ```ts ignore
+ * import { store } from "@devts/devts/client";
+ *
+ * const { subscribe, getSnapshot } = store(chat.rooms("lobby"), (lines, line) => [...lines, line]);
+ * ```
  *
  * @param reduce Returns a new state with an event applied.
  */

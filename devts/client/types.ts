@@ -1,6 +1,55 @@
 /** Types of the client. Most are derived from the definition of a gateway. */
 
-/** Options of {@linkcode client}. */
+/**
+ * Options of {@linkcode client}.
+ *
+ * With `fetch`, a test calls its gateway without a network. The examples of the client's methods use this
+ * `shop`.
+ *
+ * @example
+ * ```ts ignore
+ * import { createNode } from "@devts/devts";
+ * import { client } from "@devts/devts/client";
+ * import { define, DefinedLogObject, mount } from "@devts/devts/define";
+ * import { gateway } from "@devts/devts/gateway";
+ * import { memoryStorage } from "@devts/devts/storage";
+ * import { z } from "zod";
+ *
+ * class Room extends DefinedLogObject<string> {
+ *   greet(): void {
+ *     this.log.append("hello");
+ *   }
+ * }
+ * await using node = createNode({ cluster: "shop", storage: memoryStorage() });
+ * const app = mount(node, {
+ *   rooms: define.objects("rooms", Room),
+ *   mails: define.jobs("mails", (to: string) => `sent to ${to}`),
+ *   news: define.topic<string>("news"),
+ *   orders: define.workflow("orders", async (step, item: string) => {
+ *     await step.waitFor("confirm");
+ *     return `sold ${item}`;
+ *   }, { labels: () => ({ shop: "main" }) }),
+ * });
+ * await node.start();
+ *
+ * const allow = () => true;
+ * const data = z.string();
+ * const messages = { confirm: { data, send: allow } };
+ * const api = gateway({
+ *   authorize: () => ({ id: "ada" }),
+ *   objects: {
+ *     rooms: { objects: app.rooms, watch: allow, read: allow, methods: { greet: (room) => room.greet() } },
+ *   },
+ *   jobs: { mails: { jobs: app.mails, data, add: allow } },
+ *   topics: { news: { topic: app.news, data, publish: allow, read: allow } },
+ *   workflows: { orders: { workflow: app.orders, data, start: allow, find: allow, messages } },
+ *   events: { typing: { node, data, emit: allow } },
+ * });
+ * const shop = client<typeof api>("http://localhost/api", {
+ *   fetch: (url, init) => api(new Request(url, init)),
+ * });
+ * ```
+ */
 export interface ClientOptions {
   /** Headers of each request, or a function that returns them, such as with a fresh token. */
   readonly headers?:
@@ -55,7 +104,15 @@ export interface Watcher<S, E> {
 
 /** An object that can be watched. */
 export interface Watchable<S, E> {
-  /** Watches the object until the returned function is called. */
+  /**
+   * Watches the object until the returned function is called.
+   *
+   * @example
+   * ```ts ignore
+   * const stop = shop.rooms("lobby").watch({ start: console.log, event: console.log });
+   * stop(); // when the user leaves the room
+   * ```
+   */
   watch(watcher: Watcher<S, E>): () => void;
 }
 
@@ -95,14 +152,37 @@ export interface JobOptions {
 
 /** A queue, as its client sees it. */
 export interface QueueClient<T, R> {
-  /** Adds a job, and resolves to its id. */
+  /**
+   * Adds a job, and resolves to its id.
+   *
+   * @example
+   * ```ts ignore
+   * const id = await shop.mails.add("ada", { delay: 60_000 });
+   * ```
+   */
   add(
     data: T,
     options?: JobOptions,
   ): Promise<string>;
-  /** Returns a job. */
+  /**
+   * Returns a job.
+   *
+   * @example
+   * ```ts ignore
+   * const id = await shop.mails.add("ada");
+   * const { state, progress } = await shop.mails.get(id);
+   * ```
+   */
   get(id: string): Promise<JobView<R>>;
-  /** Resolves to the result of a job. Rejects with the code `failed` if it fails, and after an outage of `timeout`. */
+  /**
+   * Resolves to the result of a job. Rejects with the code `failed` if it fails, and after an outage of `timeout`.
+   *
+   * @example
+   * ```ts ignore
+   * const id = await shop.mails.add("ada");
+   * console.log(await shop.mails.result(id)); // prints sent to ada
+   * ```
+   */
   result(id: string, options?: { readonly signal?: AbortSignal }): Promise<R>;
 }
 
@@ -146,11 +226,27 @@ export interface ReadOptions {
 
 /** A topic, as its client sees it. */
 export interface TopicClient<I, T> {
-  /** Publishes a message, and resolves to its position. */
+  /**
+   * Publishes a message, and resolves to its position.
+   *
+   * @example
+   * ```ts ignore
+   * await shop.news.publish("hello", { key: "ada" });
+   * ```
+   */
   publish(data: I, options?: MessageOptions): Promise<number>;
   /**
    * Iterates over the messages that the user may see, once and in order, through reconnects. The loop rejects if
    * the gateway refuses the reader, as with the code `trimmed` after its next messages were deleted.
+   *
+   * @example
+   * ```ts ignore
+   * const from = await shop.news.publish("hello");
+   * for await (const { data } of shop.news.read({ from })) {
+   *   console.log(data); // prints hello
+   *   break;
+   * }
+   * ```
    */
   read(options?: ReadOptions): AsyncIterableIterator<MessageView<T>>;
 }
@@ -180,6 +276,17 @@ export interface LogClient<T> {
   /**
    * Iterates over the entries of a key, once and in order, through reconnects. The loop rejects if the gateway refuses
    * the reader, as with the code `trimmed` or `diverged` after its next entries were deleted.
+   *
+   * To continue after a reload, pass the `cursor` of the last entry as `after`.
+   *
+   * @example
+   * ```ts ignore
+   * await shop.rooms("lobby").greet();
+   * for await (const { data } of shop.rooms.read("lobby")) {
+   *   console.log(data); // prints hello
+   *   break;
+   * }
+   * ```
    */
   read(
     key: string,
@@ -205,11 +312,36 @@ export interface RunView<R> {
  * @typeParam M The data of each listed message.
  */
 export interface RunClient<R, M> {
-  /** Returns the run. */
+  /**
+   * Returns the run.
+   *
+   * @example
+   * ```ts ignore
+   * const id = await shop.orders.start("tea");
+   * const { state } = await shop.orders.run(id).get();
+   * ```
+   */
   get(): Promise<RunView<R>>;
-  /** Resolves to its result. Rejects with the code `failed` or `cancelled`, and after an outage of `timeout`. */
+  /**
+   * Resolves to its result. Rejects with the code `failed` or `cancelled`, and after an outage of `timeout`.
+   *
+   * @example
+   * ```ts ignore
+   * const run = shop.orders.run(await shop.orders.start("tea"));
+   * await run.send("confirm", "yes");
+   * console.log(await run.result()); // prints sold tea
+   * ```
+   */
   result(options?: { readonly signal?: AbortSignal }): Promise<R>;
-  /** Sends a message for `step.waitFor`. Resolves to false if the run has ended. */
+  /**
+   * Sends a message for `step.waitFor`. Resolves to false if the run has ended.
+   *
+   * @example
+   * ```ts ignore
+   * const id = await shop.orders.start("tea");
+   * console.log(await shop.orders.run(id).send("confirm", "yes")); // prints true
+   * ```
+   */
   send<N extends keyof M>(
     name: N,
     ...rest: undefined extends M[N]
@@ -220,9 +352,23 @@ export interface RunClient<R, M> {
 
 /** A workflow, as its client sees it. */
 export interface WorkflowClient<I, R, M> {
-  /** Starts a run, unless the user has one with this `id`. Resolves to its whole id. */
+  /**
+   * Starts a run, unless the user has one with this `id`. Resolves to its whole id.
+   *
+   * @example
+   * ```ts ignore
+   * const id = await shop.orders.start("tea", { id: "cart-7" });
+   * ```
+   */
   start(input: I, options?: { readonly id?: string }): Promise<string>;
-  /** Returns the client of a run. */
+  /**
+   * Returns the client of a run.
+   *
+   * @example
+   * ```ts ignore
+   * const run = shop.orders.run(await shop.orders.start("tea"));
+   * ```
+   */
   run(id: string): RunClient<R, M>;
 }
 
@@ -240,7 +386,14 @@ export interface PageOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Returns a page of the results with some labels, and with those that the gateway adds. The newest is first, and `next` is `null` on the last page. */
+/**
+ * Returns a page of the results with some labels, and with those that the gateway adds. The newest is first, and `next` is `null` on the last page.
+ *
+ * @example
+ * ```ts ignore
+ * const { items, next } = await shop.orders.findRuns({ shop: "main" }, { limit: 20 });
+ * ```
+ */
 export type Find<W, Item> = (
   where?: W,
   options?: PageOptions,
@@ -371,7 +524,14 @@ export type Client<D, X = false> =
     : unknown)
   & (D extends { events: infer E } ? {
       readonly [N in keyof E]: {
-        /** Emits the event. It is not retried, as it could arrive twice. */
+        /**
+         * Emits the event. It is not retried, as it could arrive twice.
+         *
+         * @example
+         * ```ts ignore
+         * await shop.typing.emit("ada");
+         * ```
+         */
         emit(
           data: E[N] extends { data: infer S } ? Input<S>
             : E[N] extends { emit(user: never, data: infer T): unknown } ? T

@@ -66,6 +66,11 @@ export type { NodeIdentity } from "./secure.ts";
 /**
  * Creates a key in a new file that only its owner can read.
  *
+ * @example
+ * ```ts ignore
+ * const { id, key } = await createIdentityFile("node.json");
+ * ```
+ *
  * @throws {Error} If the file exists: with the code `EEXIST`, in Deno a
  * `Deno.errors.AlreadyExists`.
  */
@@ -79,6 +84,12 @@ export async function createIdentityFile(
 
 /**
  * Reads the key of a node, and optionally the grant of an authority.
+ *
+ * @example
+ * ```ts ignore
+ * await createIdentityFile("node.json"); // when the server is set up
+ * const identity = await readIdentityFile("node.json"); // at each start
+ * ```
  *
  * @param path A file of {@linkcode createIdentityFile}. Its group may have read access.
  * @param granted A file with the text of {@linkcode signIdentity}.
@@ -118,6 +129,12 @@ async function readIdentity(
  * Signs the key of a node with a grant for a cluster, and with a certificate that lets
  * the node issue its own TLS certificates.
  *
+ * @example
+ * ```ts ignore
+ * const from = Date.now();
+ * const text = await signIdentity(authority, { cluster: "demo", key, from, until: from + 86_400_000 });
+ * ```
+ *
  * @param authority Identity of the authority. Nodes trust it by its public key.
  * @param of Content of the grant. With rights, the node is a guest.
  * @returns The text for a file. It is not secret.
@@ -152,6 +169,15 @@ async function certificateOf(
 /**
  * Reads a secret from a file with the output of `deno run jsr:@devts/devts/cli secret`.
  * Ignores comments, quotes and a name in front (`SECRET=…`). It also takes 32, 48 or 64 raw bytes.
+ *
+ * @example
+ * ```ts ignore
+ * import { readSecretFile } from "@devts/devts/identity";
+ * import { createSecret } from "@devts/devts/protocol/secret";
+ *
+ * await Deno.writeTextFile("secret.txt", createSecret(), { mode: 0o600 });
+ * const secret = await readSecretFile("secret.txt");
+ * ```
  *
  * @param path The file. Its group may have read access, as with mounted secrets.
  * @throws {TypeError} If it is malformed, or every user of the machine can read it.

@@ -86,7 +86,20 @@ export interface DocumentCounters extends ObjectCounters {
   readonly droppedPresences: number;
 }
 
-/** The documents of all servers. A name has 1 to 1,024 characters. */
+/**
+ * The documents of all servers. A name has 1 to 1,024 characters.
+ *
+ * @example
+ * ```ts ignore
+ * import { createNode } from "@devts/devts";
+ * import { documents } from "@devts/devts/documents";
+ * import { memoryStorage } from "@devts/devts/storage";
+ *
+ * await using node = createNode({ cluster: "texts", storage: memoryStorage() });
+ * const texts = node.use("texts", documents());
+ * await texts.edit("notes", (doc) => doc.getText("title").insert(0, "Tea"));
+ * ```
+ */
 export interface Documents {
   /** The counters of this node. */
   readonly counters: DocumentCounters;
@@ -96,6 +109,14 @@ export interface Documents {
    * Serves the WebSocket of a client, on any server. Check the user's rights first. You can await the
    * check: a client that is still connected then sends its earlier edits again.
    *
+   * @example
+   * ```ts ignore
+   * const socket = { send(_data: Uint8Array) {}, close() {} }; // stands for a socket of Bun or Hono
+   * const connection = texts.connect("notes", socket, { readOnly: true });
+   * connection.receive(Uint8Array.of(0, 0, 1, 0)); // for each message of the socket
+   * connection.closed(); // when the socket has closed
+   * ```
+   *
    * @returns Takes the messages of a socket that has no `addEventListener`, as in Bun and Hono.
    */
   connect(
@@ -103,11 +124,23 @@ export interface Documents {
     socket: ClientSocket | HandlerSocket,
     options?: ConnectOptions,
   ): DocumentConnection;
-  /** Returns a copy of a document, such as for search or export. It is empty if the name is unknown. */
+  /**
+   * Returns a copy of a document, such as for search or export. It is empty if the name is unknown.
+   *
+   * @example
+   * ```ts ignore
+   * console.log((await texts.read("notes")).getText("title").toString()); // prints Tea
+   * ```
+   */
   read<D extends YjsDoc = YjsDoc>(name: string): Promise<D>;
   /**
    * Calls `change` with a copy of a document, and stores its edits as those of one more client. Resolves
    * to the result of `change` once they are committed. If `change` throws, nothing is stored.
+   *
+   * @example
+   * ```ts ignore
+   * await texts.edit("notes", (doc) => doc.getText("title").insert(0, "Draft: "));
+   * ```
    */
   edit<T, D extends YjsDoc = YjsDoc>(
     name: string,
@@ -116,9 +149,21 @@ export interface Documents {
   /**
    * Deletes a document, and disconnects its clients on all servers. A client that connects later with
    * its own copy creates the document again, so revoke access first.
+   *
+   * @example
+   * ```ts ignore
+   * await texts.delete("notes");
+   * ```
    */
   delete(name: string): Promise<void>;
-  /** Iterates over the names of all documents. */
+  /**
+   * Iterates over the names of all documents.
+   *
+   * @example
+   * ```ts ignore
+   * for await (const name of texts.names()) console.log(name); // prints notes
+   * ```
+   */
   names(options?: { readonly prefix?: string }): AsyncIterable<string>;
 }
 

@@ -19,6 +19,17 @@ const MAX_REPORTS = 10;
 /**
  * Refuses a request with a status and a message that the client may see. Throw it in a function of the
  * gateway, or in a method of an object.
+ *
+ * @example
+ * ```ts ignore
+ * import { GatewayError } from "@devts/devts/gateway";
+ *
+ * class Room extends DefinedObject {
+ *   enter(): void {
+ *     if (this.store.get("isClosed")) throw new GatewayError(409, "The room is closed");
+ *   }
+ * }
+ * ```
  */
 export class GatewayError extends Error {
   static {

@@ -54,22 +54,23 @@ const CLIENT: Answer = {
  * ```ts
  * import { createNode } from "@devts/devts";
  * import { gateway } from "@devts/devts/gateway";
- * import { KeyedObject, objects } from "@devts/devts/objects";
+ * import { define, DefinedObject, mount } from "@devts/devts/define";
  * import { memoryStorage } from "@devts/devts/storage";
  * import { z } from "zod";
  *
- * class Room extends KeyedObject<string> {
+ * class Room extends DefinedObject<unknown, string> {
  *   say(line: string): void {
  *     this.emit(line);
  *   }
  * }
  *
  * await using node = createNode({ cluster: "demo", storage: memoryStorage() });
- * const handler = gateway({
+ * const app = mount(node, { rooms: define.objects("rooms", Room) });
+ * const api = gateway({
  *   authorize: (request) => request.headers.get("x-user"), // set by your proxy
  *   objects: {
  *     rooms: {
- *       objects: node.use("rooms", objects(Room)),
+ *       objects: app.rooms,
  *       watch: (_user, key) => key === "lobby",
  *       methods: {
  *         say: {

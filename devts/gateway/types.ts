@@ -36,7 +36,7 @@ export type FindRule<U, W> = (
 
 /** The part of a class of objects that clients can reach. */
 export interface ObjectsRoute<S, U> {
-  /** The result of `node.use(name, objects(Class))`. */
+  /** The handle of the objects, such as `app.rooms`. */
   readonly objects: S;
   /** Decides who may watch a key. Without it, nobody may. */
   readonly watch?: (user: U, key: string) => Verdict;
@@ -66,7 +66,7 @@ export type DataOf<Q> = Q extends { add(data: infer T): unknown } ? T : never;
 
 /** A queue that clients can reach. */
 export interface JobsRoute<Q, U> {
-  /** The result of `node.use(name, jobs())`. */
+  /** The handle of the queue, such as `app.mails`. */
   readonly jobs: Q;
   /** Decides who may add a job. Without it, nobody may. Without `data`, the data is unchecked. */
   readonly add?: (user: U, data: DataOf<Q>, options: JobOptions) => Verdict;
@@ -94,7 +94,7 @@ export type InputOf<T> = T extends { publish(data: infer I): unknown } ? I
 
 /** A topic that clients can reach. */
 export interface TopicRoute<T, U> {
-  /** The result of `node.use(name, topic())`. */
+  /** The handle of the topic, such as `app.news`. */
   readonly topic: T;
   /** Decides who may publish a message. Without it, nobody may. Without `data`, it gets unchecked data. */
   readonly publish?: (
@@ -132,7 +132,7 @@ export interface MessageRoute<U> {
 
 /** A workflow that clients can reach. */
 export interface WorkflowRoute<W, U> {
-  /** The result of `node.use(name, workflow(…))`. */
+  /** The handle of the workflow, such as `app.orders`. */
   readonly workflow: W;
   /** Decides who may start a run. Without it, nobody may. Without `data`, the input is unchecked. */
   readonly start?: (user: U, input: RunInputOf<W>) => Verdict;
@@ -272,11 +272,43 @@ export interface GatewayCounters {
  * @typeParam D The options that define it, from which `client()` takes its types.
  */
 export interface Gateway<D = unknown> {
-  /** Answers a request in `Deno.serve`, `Bun.serve`, Hono or Next.js. It never rejects. */
+  /**
+   * Answers a request in `Deno.serve`, `Bun.serve`, Hono or Next.js. It never rejects.
+   *
+   * @example
+   * ```ts ignore
+   * import { gateway } from "@devts/devts/gateway";
+   *
+   * const api = gateway({ authorize: ({ headers }) => headers.get("x-user") }); // set by your proxy
+   * const response = await api(new Request("http://localhost/api/openapi.json"));
+   * console.log(response.status); // prints 401
+   * ```
+   */
   (request: Request, context?: unknown): Promise<Response>;
-  /** Answers a request in `node:http`, Express or Fastify. */
+  /**
+   * Answers a request in `node:http`, Express or Fastify.
+   *
+   * @example
+   * ```ts ignore
+   * import { gateway } from "@devts/devts/gateway";
+   * import { createServer } from "node:http";
+   *
+   * const api = gateway({ authorize: ({ headers }) => headers.get("x-user") }); // set by your proxy
+   * const server = createServer(api.node);
+   * ```
+   */
   readonly node: (request: object, response: object) => void;
-  /** Has the rights of this server's open watches checked now. Those that have lost them get no further event. */
+  /**
+   * Has the rights of this server's open watches checked now. Those that have lost them get no further event.
+   *
+   * @example
+   * ```ts ignore
+   * import { gateway } from "@devts/devts/gateway";
+   *
+   * const api = gateway({ authorize: ({ headers }) => headers.get("x-user") }); // set by your proxy
+   * await api.recheck(); // after you have ended a session
+   * ```
+   */
   recheck(): Promise<void>;
   /** The counters of this server. */
   readonly counters: GatewayCounters;

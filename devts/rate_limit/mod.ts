@@ -46,6 +46,13 @@ const MOST_KEYS = 8_000_000;
 /**
  * Options of {@linkcode rateLimit}. Pass the same ones on all nodes. With `storage`, `voters`, `registers`
  * or `coordination`, the limit is strict: its counts are objects, and need a majority of their replicas.
+ *
+ * A key takes about 250 bytes of memory. In a strict limit, it takes 5.5 KB until it has been unused for
+ * `idle`, by default 5 s. Without a `storage`, it then still takes about 1.2 KB.
+ *
+ * If a limit is not strict, a crash loses the calls that the second server still lacks, and calls in flight
+ * may count twice. While a majority is down, a strict limit does not wait for its whole `timeout`: calls
+ * reject after 3 s at first, and later after 100 ms.
  */
 export interface RateLimitOptions extends ObjectsOptions, RateLimitRule {
   /**
@@ -94,6 +101,18 @@ export interface RateLimit {
   /**
    * Takes from the limit of a key. A refused call does not count.
    *
+   * Test `isAllowed`: the result is always an object, so `if (await logins.take("ada"))` would let everybody
+   * in.
+   *
+   * @example
+   * ```ts ignore
+   * import { rateLimit } from "@devts/devts/rate-limit";
+   *
+   * const logins = node.use("logins", rateLimit({ limit: 5, window: 60_000 }));
+   * const { isAllowed, remaining } = await logins.take("ada");
+   * console.log(isAllowed, remaining); // prints true 4
+   * ```
+   *
    * @param count The number to take; 0 only reads.
    * @throws {RangeError} If the count is no whole number from 0 to the limit.
    * @throws {TimeoutError} If the limit is strict, a majority is down, and there is no `aloneLimit`.
@@ -102,10 +121,29 @@ export interface RateLimit {
   /**
    * Gives back `count` calls, by default 1, such as for a request that failed. You need not await it.
    *
+   * @example
+   * ```ts ignore
+   * import { rateLimit } from "@devts/devts/rate-limit";
+   *
+   * const logins = node.use("logins", rateLimit({ limit: 5, window: 60_000 }));
+   * await logins.take("ada");
+   * await logins.giveBack("ada"); // the password could not be checked
+   * ```
+   *
    * @throws {RangeError} If the count is no whole number from 0.
    */
   giveBack(key: string | number, count?: number): Promise<void>;
-  /** Forgets what a key has taken. */
+  /**
+   * Forgets what a key has taken.
+   *
+   * @example
+   * ```ts ignore
+   * import { rateLimit } from "@devts/devts/rate-limit";
+   *
+   * const logins = node.use("logins", rateLimit({ limit: 5, window: 60_000 }));
+   * await logins.reset("ada"); // after a successful login
+   * ```
+   */
   reset(key: string | number): Promise<void>;
 }
 
@@ -256,6 +294,15 @@ function checkRule(
 /**
  * Returns the fields of an HTTP response that report a limit to the client: `RateLimit-Limit`,
  * `RateLimit-Remaining`, `RateLimit-Reset` and, if it has to wait, `Retry-After`.
+ *
+ * @example
+ * ```ts ignore
+ * import { rateLimitHeaders } from "@devts/devts/rate-limit";
+ *
+ * const result = await logins.take("ada");
+ * const status = result.isAllowed ? 204 : 429;
+ * const response = new Response(null, { status, headers: rateLimitHeaders(result) });
+ * ```
  */
 export function rateLimitHeaders(
   { isAllowed, limit, remaining, resetAfter, retryAfter }: RateLimitResult,

@@ -49,16 +49,42 @@ const MAX_TTL = 100 * 365 * 86_400_000;
 /** Data of a session: an object with the same values as events carry. */
 export type SessionData = Json;
 
-/** The web sessions of all servers. */
+/**
+ * The web sessions of all servers.
+ *
+ * @example
+ * ```ts ignore
+ * import { createNode } from "@devts/devts";
+ * import { sessions } from "@devts/devts/sessions";
+ * import { memoryStorage } from "@devts/devts/storage";
+ *
+ * await using node = createNode({ cluster: "shop", storage: memoryStorage() });
+ * const all = node.use("sessions", sessions());
+ * const id = crypto.randomUUID(); // the value of the cookie
+ * await all.create(id, { user: "ada" }, 3_600_000);
+ * ```
+ */
 export interface Sessions {
   /** The counters of the objects behind it. */
   readonly counters: ObjectCounters;
   /** Resolves once there are enough servers to store sessions. */
   readonly ready: Promise<void>;
-  /** Returns the data of a session, or `null` if there is none. Renews its ttl. */
+  /**
+   * Returns the data of a session, or `null` if there is none. Renews its ttl.
+   *
+   * @example
+   * ```ts ignore
+   * console.log(await all.get(id)); // prints { user: 'ada' }
+   * ```
+   */
   get(id: string): Promise<SessionData | null>;
   /**
    * Creates a session, or replaces it.
+   *
+   * @example
+   * ```ts ignore
+   * await all.create(crypto.randomUUID(), { user: "bob" }, 3_600_000);
+   * ```
    *
    * @param ttl Time without a request after which it expires, in ms. With 0 or less, it ends now.
    */
@@ -66,6 +92,15 @@ export interface Sessions {
   /**
    * Stores what a request has changed in its copy of a session. Changes of other requests stay, and a
    * session that has ended does not come back.
+   *
+   * `undefined` deletes a field. A `Date`, `Map`, `Set` or typed array is replaced whole. If two requests add
+   * the same field, such as a cart, it gets the content of both. Where they disagree, the later one wins.
+   *
+   * @example
+   * ```ts ignore
+   * const before = await all.get(id);
+   * if (before) await all.change(id, before, { ...before, theme: "dark" }, 3_600_000);
+   * ```
    *
    * @param before The data that the request got.
    * @param after The data as it is now: a changed copy of `before`.
@@ -79,7 +114,15 @@ export interface Sessions {
     after: SessionData,
     ttl: number,
   ): Promise<boolean>;
-  /** Ends a session, such as when the user logs out. */
+  /**
+   * Ends a session, such as when the user logs out.
+   *
+   * @example
+   * ```ts ignore
+   * await all.end(id);
+   * console.log(await all.get(id)); // prints null
+   * ```
+   */
   end(id: string): Promise<void>;
 }
 

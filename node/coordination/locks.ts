@@ -36,7 +36,17 @@ export interface Lease {
 
 /** A lock that this node holds. `await using` releases it. */
 export interface Lock extends Lease, AsyncDisposable {
-  /** Releases the lock. Never rejects; without voters, it is released when they are back. */
+  /**
+   * Releases the lock. Never rejects; without voters, it is released when they are back.
+   *
+   * @example
+   * ```ts ignore
+   * import { coordination } from "@devts/devts/coordination";
+   *
+   * const lock = await node.use("one", coordination()).lock("prices");
+   * await lock.release();
+   * ```
+   */
   release(): Promise<void>;
 }
 

@@ -2,7 +2,7 @@
  * Registers in a stream of NATS JetStream, for {@linkcode coordination}: locks, leaders and values
  * for clusters that run NATS already, or that need more keys than voters can hold.
  *
- * ```ts ignore
+ * ```ts ignore check
  * import { createNode } from "@devts/devts";
  * import { coordination } from "@devts/devts/coordination";
  * import { natsRegisters } from "@devts/devts/coordination/nats";

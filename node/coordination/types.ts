@@ -78,6 +78,17 @@ export interface VersionedValue<T> {
  * Lets nodes agree: on locks, on a leader, on jobs that run once, and on values.
  *
  * All methods reject with a {@linkcode CoordinationError}, which has a `reason`.
+ *
+ * @example
+ * ```ts ignore
+ * import { createNode } from "@devts/devts";
+ * import { coordination } from "@devts/devts/coordination";
+ * import { memoryStorage } from "@devts/devts/storage";
+ *
+ * await using node = createNode({ cluster: "shop", storage: memoryStorage() });
+ * const one = node.use("one", coordination());
+ * await node.start();
+ * ```
  */
 export interface Coordination extends AsyncDisposable {
   /**
@@ -93,18 +104,37 @@ export interface Coordination extends AsyncDisposable {
   /**
    * Waits for a lock and takes it. Those who wait get it in no particular order. Without a
    * majority of the voters, the call waits for them; use `signal` to limit the time.
+   *
+   * @example
+   * ```ts ignore
+   * await using lock = await one.lock("prices", { signal: AbortSignal.timeout(30_000) });
+   * console.log(lock.isHeld); // prints true
+   * ```
    */
   lock(name: string, options?: LockOptions): Promise<Lock>;
   /**
    * Takes a lock if it is free. Resolves to `null` if it is not. A lock of a node that has failed is
    * free after 1.5 × its `ttl`. Without voters, calls of this node must have seen that node silent
    * for its `ttl` first.
+   *
+   * @example
+   * ```ts ignore
+   * await using lock = await one.tryLock("prices");
+   * console.log(await one.tryLock("prices")); // prints null
+   * ```
    */
   tryLock(name: string): Promise<Lock | null>;
   /**
    * Runs `work` on one of the nodes that call this. If that node fails or is cut off, another one
    * takes over. Resolves once `work` has returned on this node, or `signal` has aborted and
    * `work` has ended. If the lease was lost meanwhile, the node waits for its next turn.
+   *
+   * @example
+   * ```ts ignore
+   * await one.lead("billing", ({ signal, token }) => {
+   *   if (!signal.aborted) console.log("bill, and write with the token", token);
+   * });
+   * ```
    *
    * @returns Rejects if `work` does.
    */
@@ -119,6 +149,11 @@ export interface Coordination extends AsyncDisposable {
    * drains or loses the lease, and the job then throws or has read from `signal` that it must stop.
    * Otherwise, a job that returns or throws is done. Each call that skips a job that threw logs its error.
    *
+   * @example
+   * ```ts ignore
+   * await one.once("announce 2.0", () => console.log("2.0 is live")); // prints 2.0 is live
+   * ```
+   *
    * @returns Rejects if `work` does.
    */
   once(
@@ -126,22 +161,64 @@ export interface Coordination extends AsyncDisposable {
     work: (lease: Lease) => unknown,
     options?: OnceOptions,
   ): Promise<boolean>;
-  /** Returns the newest value of a key, and its version. */
+  /**
+   * Returns the newest value of a key, and its version.
+   *
+   * @example
+   * ```ts ignore
+   * const { value = "open", version } = await one.get<string>("mode");
+   * ```
+   */
   get<T>(key: string): Promise<VersionedValue<T>>;
-  /** Sets a value, or deletes it with `undefined`. Resolves to the new version. */
+  /**
+   * Sets a value, or deletes it with `undefined`. Resolves to the new version.
+   *
+   * With `since`, it is a compare-and-set: it rejects with the reason `changed` if the value has changed
+   * since that version.
+   *
+   * @example
+   * ```ts ignore
+   * const { version } = await one.get("mode");
+   * await one.set("mode", "closed", { since: version });
+   * ```
+   */
   set(key: string, value: unknown, options?: SetOptions): Promise<number>;
-  /** Deletes a value or a number of {@linkcode Coordination.add}, which makes room for others. */
+  /**
+   * Deletes a value or a number of {@linkcode Coordination.add}, which makes room for others.
+   *
+   * @example
+   * ```ts ignore
+   * await one.delete("seats");
+   * ```
+   */
   delete(key: string, options?: SetOptions): Promise<void>;
   /**
    * Replaces a value by the result of `change`, which is called again if another node was faster.
    * Resolves to the new value.
+   *
+   * @example
+   * ```ts ignore
+   * await one.update<string[]>("regions", (all = []) => [...all, "eu"]);
+   * ```
    */
   update<T>(key: string, change: (value: T | undefined) => T): Promise<T>;
   /**
    * Adds to a number that begins at 0. Resolves to the sum. Resolves to `null`, and adds nothing,
    * if the sum would be outside the bounds.
+   *
+   * @example
+   * ```ts ignore
+   * console.log(await one.add("seats", 1, { max: 100 })); // prints 1
+   * ```
    */
   add(key: string, by: number, options?: AddOptions): Promise<number | null>;
-  /** Releases all locks and ends the behaviour. Further calls do nothing. */
+  /**
+   * Releases all locks and ends the behaviour. Further calls do nothing.
+   *
+   * @example
+   * ```ts ignore
+   * await one.close();
+   * ```
+   */
   close(): Promise<void>;
 }

@@ -66,10 +66,28 @@ export interface BoundedCounterOptions extends StateOptions {
  * a machine is lost, start another one with the id of its node.
  */
 export interface BoundedCounters extends ReplicatedState {
-  /** Returns the amount that is left, by what this node knows. */
+  /**
+   * Returns the amount that is left, by what this node knows.
+   *
+   * @example
+   * ```ts ignore
+   * import { boundedCounters } from "@devts/devts/state";
+   *
+   * const seats = node.use("seats", boundedCounters({ limit: 2, replicas: [node.id] }));
+   * console.log(seats.get("friday")); // prints 2
+   * ```
+   */
   get(key: string): number;
   /**
    * Takes an amount, by default 1. If the share of this node is too small, it asks others.
+   *
+   * @example
+   * ```ts ignore
+   * import { boundedCounters } from "@devts/devts/state";
+   *
+   * const seats = node.use("seats", boundedCounters({ limit: 2, replicas: [node.id] }));
+   * console.log(await seats.take("friday", 2), await seats.take("friday")); // prints true false
+   * ```
    *
    * @returns Resolves to false if this node and those in reach have too little left. Rejects
    * with a {@linkcode WriteError}. If its reason is `"replicas"`, the amount is taken.
@@ -80,6 +98,15 @@ export interface BoundedCounters extends ReplicatedState {
    * Adds an amount, by default 1: a new one, or one that was taken and is not needed. This node
    * holds it.
    *
+   * @example
+   * ```ts ignore
+   * import { boundedCounters } from "@devts/devts/state";
+   *
+   * const seats = node.use("seats", boundedCounters({ limit: 2, replicas: [node.id] }));
+   * await seats.add("friday", 10);
+   * console.log(seats.get("friday")); // prints 12
+   * ```
+   *
    * @throws {RangeError} If the amount is no integer of 1 or more.
    */
   add(key: string, amount?: number, options?: WriteOptions): Promise<void>;
@@ -87,6 +114,14 @@ export interface BoundedCounters extends ReplicatedState {
    * Gives the shares of nodes that were removed from the cluster to one of the others. Call it
    * after they have stopped, on any node. An amount that one of them took shortly before it failed
    * may be taken again.
+   *
+   * @example
+   * ```ts ignore
+   * import { boundedCounters } from "@devts/devts/state";
+   *
+   * const seats = node.use("seats", boundedCounters({ limit: 2, replicas: [node.id] }));
+   * await seats.takeOver("retired-server");
+   * ```
    *
    * @returns Rejects with a {@linkcode WriteError} with the reason `"replicas"` if one of these
    * nodes is running, or one of the others is not: all must know who has the shares.

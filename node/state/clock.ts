@@ -3,10 +3,29 @@ import { HybridClock, MAX_DRIFT, type Stamp } from "./hlc.ts";
 
 /** A hybrid logical clock of a node, for timestamps in the events of a program. */
 export interface NodeClock {
-  /** Returns a timestamp after all that this clock has returned or received. */
+  /**
+   * Returns a timestamp after all that this clock has returned or received.
+   *
+   * @example
+   * ```ts ignore
+   * import { hybridClock } from "@devts/devts/state";
+   *
+   * const clock = node.use("clock", hybridClock());
+   * const edit = { text: "hello", stamp: clock.now() };
+   * ```
+   */
   now(): Stamp;
   /**
    * Receives a timestamp of another node. All later timestamps of this clock are after it.
+   *
+   * @example
+   * ```ts ignore
+   * import { hybridClock } from "@devts/devts/state";
+   *
+   * const clock = node.use("clock", hybridClock());
+   * const edit = { text: "hello", stamp: clock.now() }; // normally from another node
+   * clock.receive(edit.stamp);
+   * ```
    *
    * @throws {RangeError} If it is malformed, or more than 60 s ahead of the time of day here.
    */

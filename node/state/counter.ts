@@ -19,11 +19,31 @@ export interface ReplicatedCounter extends ReplicatedState {
   /**
    * Adds `by`, or 1. Its promise is that of `ReplicatedMap.set`.
    *
+   * @example
+   * ```ts ignore
+   * import { counter } from "@devts/devts/state";
+   *
+   * const visits = node.use("visits", counter());
+   * await visits.add(2);
+   * console.log(visits.value); // prints 2
+   * ```
+   *
    * @throws {RangeError} If `by` is no safe integer, or is negative and the counter only grows.
    * Also if this node would have added or subtracted more than 2^53 − 1 in total.
    */
   add(by?: number, options?: WriteOptions): Promise<void>;
-  /** Calls back for each change on any node, until disposed. */
+  /**
+   * Calls back for each change on any node, until disposed.
+   *
+   * @example
+   * ```ts ignore
+   * import { counter } from "@devts/devts/state";
+   *
+   * const visits = node.use("visits", counter());
+   * visits.watch((value) => console.log(value)); // prints 1
+   * await visits.add();
+   * ```
+   */
   watch(callback: (value: number) => void): Disposable;
 }
 

@@ -59,10 +59,28 @@ export interface CounterChange {
 
 /** Numbers by key that all nodes can add to. No addition is lost. */
 export interface ReplicatedCounters extends ReplicatedState {
-  /** Returns the sum of all additions to a counter that this node knows; 0 without any. */
+  /**
+   * Returns the sum of all additions to a counter that this node knows; 0 without any.
+   *
+   * @example
+   * ```ts ignore
+   * import { counters } from "@devts/devts/state";
+   *
+   * const visits = node.use("visits", counters());
+   * console.log(visits.get("/tea")); // prints 0
+   * ```
+   */
   get(key: string): number;
   /**
    * Adds `by`, or 1, which may be negative. To delete a counter, subtract its value.
+   *
+   * @example
+   * ```ts ignore
+   * import { counters } from "@devts/devts/state";
+   *
+   * const visits = node.use("visits", counters());
+   * console.log(await visits.add("/tea", 2)); // prints 2
+   * ```
    *
    * @returns Resolves to the new value on this node once the write is durable. Another node may
    * get the same value at the same time. Rejects with a {@linkcode WriteError}.
@@ -72,6 +90,15 @@ export interface ReplicatedCounters extends ReplicatedState {
   /**
    * Iterates over the counters that are not 0 whose keys begin with a `prefix`, in the order of
    * their keys.
+   *
+   * @example
+   * ```ts ignore
+   * import { counters } from "@devts/devts/state";
+   *
+   * const visits = node.use("visits", counters());
+   * await visits.add("/shop/tea");
+   * console.log(...visits.entries({ prefix: "/shop/" })); // prints [ '/shop/tea', 1 ]
+   * ```
    */
   entries(options?: {
     readonly prefix?: string;
@@ -79,6 +106,15 @@ export interface ReplicatedCounters extends ReplicatedState {
   /**
    * Calls back for each counter that is there, and then for each change on any node, until
    * disposed. It may report a value again.
+   *
+   * @example
+   * ```ts ignore
+   * import { counters } from "@devts/devts/state";
+   *
+   * const visits = node.use("visits", counters());
+   * visits.watch(({ key, value }) => console.log(key, value)); // prints /tea 1
+   * await visits.add("/tea");
+   * ```
    */
   watch(
     callback: (change: CounterChange) => void,

@@ -106,7 +106,17 @@ export class HybridClock {
   }
 }
 
-/** Returns a negative number if `a` is before `b`, a positive one if it is after, or 0. */
+/**
+ * Returns a negative number if `a` is before `b`, a positive one if it is after, or 0.
+ *
+ * @example
+ * ```ts ignore
+ * import { compareStamps, hybridClock } from "@devts/devts/state";
+ *
+ * const clock = node.use("clock", hybridClock());
+ * console.log(compareStamps(clock.now(), clock.now()) < 0); // prints true
+ * ```
+ */
 export function compareStamps(a: Stamp, b: Stamp): number {
   return a.time - b.time || a.counter - b.counter;
 }

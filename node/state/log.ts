@@ -92,13 +92,32 @@ export interface ReplicatedLog<T> extends ReplicatedState {
   /**
    * Appends a value.
    *
+   * @example
+   * ```ts ignore
+   * import { log } from "@devts/devts/state";
+   *
+   * const chat = node.use("chat", log<string>());
+   * await chat.append("hello", { id: "message-1" }); // a retry adds nothing
+   * ```
+   *
    * @returns Resolves to the id of the entry once the write is durable. Rejects with a
    * {@linkcode WriteError}.
    * @throws {TypeError} If the value is `undefined` or cannot be encoded.
    * @throws {RangeError} If the value or the `id` is too long.
    */
   append(value: T, options?: AppendOptions): Promise<string>;
-  /** Iterates over the entries that are here, in their order. */
+  /**
+   * Iterates over the entries that are here, in their order.
+   *
+   * @example
+   * ```ts ignore
+   * import { log } from "@devts/devts/state";
+   *
+   * const chat = node.use("chat", log<string>());
+   * await chat.append("hello");
+   * for (const { value } of chat.entries()) console.log(value); // prints hello
+   * ```
+   */
   entries(): IterableIterator<LogEntry<T>>;
   /**
    * Returns each entry once: first those that are here, in their order, and then each one that
@@ -107,6 +126,15 @@ export interface ReplicatedLog<T> extends ReplicatedState {
    *
    * Rejects with a {@linkcode TrimmedError} if entries that it has not read may be removed.
    * Then begin again without `after`.
+   *
+   * @example
+   * ```ts ignore
+   * import { log } from "@devts/devts/state";
+   *
+   * const chat = node.use("chat", log<string>());
+   * await chat.append("bye");
+   * for await (const { value } of chat.read()) if (value === "bye") break;
+   * ```
    */
   read(options?: ReadOptions): LogReader<T>;
 }

@@ -87,13 +87,37 @@ export interface MapWatcher extends Disposable {
  *   of at most 1,024 bytes.
  * - **Memory.** Deletions are remembered for 15 minutes. A node that was away for longer
  *   compares hashes.
+ *
+ * @example
+ * ```ts ignore
+ * import { createNode } from "@devts/devts";
+ * import { map } from "@devts/devts/state";
+ *
+ * await using node = createNode({ cluster: "shop" });
+ * const prices = node.use("prices", map<number>());
+ * await prices.set("tea", 3);
+ * ```
  */
 export interface ReplicatedMap<V> extends ReplicatedState {
   /** Number of keys, with those that expired in the last seconds. */
   readonly size: number;
-  /** Returns the value of a key on this node. If you change it in place, set it again: other nodes get only what you set. */
+  /**
+   * Returns the value of a key on this node. If you change it in place, set it again: other nodes get only what you set.
+   *
+   * @example
+   * ```ts ignore
+   * console.log(prices.get("tea")); // prints 3
+   * ```
+   */
   get(key: string): V | undefined;
-  /** Returns true if a key has a value on this node. */
+  /**
+   * Returns true if a key has a value on this node.
+   *
+   * @example
+   * ```ts ignore
+   * if (!prices.has("milk")) await prices.set("milk", 1);
+   * ```
+   */
   has(key: string): boolean;
   /**
    * Sets a key. At the level `"memory"`, reads return the new value at once. At the other
@@ -103,6 +127,11 @@ export interface ReplicatedMap<V> extends ReplicatedState {
    * leave it out, and within seconds the map deletes it and reports that to `watch`. A later
    * `set` replaces the time. It wins over the expiry on every node, also on one that was
    * paused or unreachable.
+   *
+   * @example
+   * ```ts ignore
+   * await prices.set("offer", 2, { ttl: 60_000 });
+   * ```
    *
    * @returns Resolves once the write has reached its level and no link is congested. Rejects
    * with a {@linkcode WriteError}.
@@ -118,25 +147,58 @@ export interface ReplicatedMap<V> extends ReplicatedState {
    *
    * An entry may live up to a second longer, or 1/2,200 of the time since it was set.
    *
+   * @example
+   * ```ts ignore
+   * await prices.set("offer", 2, { ttl: 60_000 });
+   * console.log(await prices.touch("offer", { ttl: 120_000 })); // prints true
+   * ```
+   *
    * @returns Resolves to false if the key has no value on this node. Rejects with a
    * {@linkcode WriteError}.
    * @throws {RangeError} If the `ttl` is out of range.
    */
   touch(key: string, options: TouchOptions): Promise<boolean>;
-  /** Deletes a key. Its promise and errors are those of {@linkcode ReplicatedMap.set}. */
+  /**
+   * Deletes a key. Its promise and errors are those of {@linkcode ReplicatedMap.set}.
+   *
+   * @example
+   * ```ts ignore
+   * await prices.delete("tea");
+   * ```
+   */
   delete(key: string, options?: DeleteOptions): Promise<void>;
   /**
    * Returns the version of the last write to a key on this node. It is a string that is equal
    * on all nodes, and greater for a later write. Returns `undefined` if the key was never
    * written, or deleted more than 15 minutes ago.
+   *
+   * With it as `ifVersion`, a write fails if this node has received another write since. That does not notice
+   * a concurrent write on another node.
+   *
+   * @example
+   * ```ts ignore
+   * await prices.set("tea", 2, { ifVersion: prices.version("tea") ?? null });
+   * ```
    */
   version(key: string): string | undefined;
-  /** Iterates over the keys, as a `Map` does. */
+  /**
+   * Iterates over the keys, as a `Map` does.
+   *
+   * @example
+   * ```ts ignore
+   * console.log([...prices.keys()]); // prints [ 'tea' ]
+   * ```
+   */
   keys(): IterableIterator<string>;
   /**
    * Iterates over the keys and their values, as a `Map` does. With a `prefix`, it iterates in
    * the order of `<`, and takes time for the keys that match, not for all. The first such
    * iteration sorts all keys, which takes about 1 s for a million.
+   *
+   * @example
+   * ```ts ignore
+   * console.log(...prices.entries({ prefix: "t" })); // prints [ 'tea', 3 ]
+   * ```
    */
   entries(options?: EntriesOptions): IterableIterator<[string, V]>;
   /**
@@ -146,6 +208,15 @@ export interface ReplicatedMap<V> extends ReplicatedState {
    * It calls back in a turn of its own, and only for the last of several changes of a key. A map
    * remembers deletions for 15 minutes, and expired entries for one. If the cursor is older, it
    * calls `reset`, and then reports all entries.
+   *
+   * @example
+   * ```ts ignore
+   * const copy = new Map<string, number>();
+   * using watcher = prices.watch(({ key, value }) => {
+   *   if (value === undefined) copy.delete(key);
+   *   else copy.set(key, value);
+   * }, { since: "", reset: () => copy.clear() }); // next time, pass `watcher.cursor` as `since`
+   * ```
    *
    * @throws {TypeError} If both `key` and `prefix` are given.
    */
@@ -159,6 +230,12 @@ export interface ReplicatedMap<V> extends ReplicatedState {
    *
    * With a `key` or `prefix`, it first calls back for each entry that exists, once the storage
    * has been read. So an index that the callback builds is complete.
+   *
+   * @example
+   * ```ts ignore
+   * prices.watch(({ key, value }) => console.log(key, value)); // prints milk 1
+   * await prices.set("milk", 1);
+   * ```
    *
    * @throws {TypeError} If both `key` and `prefix` are given.
    */

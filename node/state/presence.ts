@@ -22,13 +22,53 @@ export interface Presence<S> extends AsyncDisposable {
   readonly own: S | undefined;
   /** `true` while this node may lack the statuses of other nodes, as for other state. */
   readonly isStale: boolean;
-  /** Returns the status of each present node by its id, this one included. */
+  /**
+   * Returns the status of each present node by its id, this one included.
+   *
+   * @example
+   * ```ts ignore
+   * import { presence } from "@devts/devts/state";
+   *
+   * const load = node.use("load", presence(0));
+   * for (const [id, requests] of load.all()) console.log(id, requests);
+   * ```
+   */
   all(): Map<string, S>;
-  /** Sets the status of this node. Of several changes in a short time, others may only get the last. */
+  /**
+   * Sets the status of this node. Of several changes in a short time, others may only get the last.
+   *
+   * @example
+   * ```ts ignore
+   * import { presence } from "@devts/devts/state";
+   *
+   * const load = node.use("load", presence(0));
+   * await load.set(7);
+   * ```
+   */
   set(state: S): Promise<void>;
-  /** Calls back for each change of another node, until disposed. */
+  /**
+   * Calls back for each change of another node, until disposed.
+   *
+   * @example
+   * ```ts ignore
+   * import { presence } from "@devts/devts/state";
+   *
+   * const load = node.use("load", presence(0));
+   * load.watch(({ id, state }) => console.log(id, state));
+   * ```
+   */
   watch(callback: (change: PresenceChange<S>) => void): Disposable;
-  /** Stops sending and receiving statuses on this node. */
+  /**
+   * Stops sending and receiving statuses on this node.
+   *
+   * @example
+   * ```ts ignore
+   * import { presence } from "@devts/devts/state";
+   *
+   * const load = node.use("load", presence(0));
+   * await load.close();
+   * ```
+   */
   close(): Promise<void>;
 }
 

@@ -10,11 +10,42 @@ const KEY = "value";
 
 /** One value that all nodes can set. The last write wins. */
 export interface ReplicatedRegister<V> extends ReplicatedState {
-  /** Returns the value on this node; `undefined` if no node has set it. */
+  /**
+   * Returns the value on this node; `undefined` if no node has set it.
+   *
+   * @example
+   * ```ts ignore
+   * import { register } from "@devts/devts/state";
+   *
+   * const theme = node.use("theme", register<string>());
+   * console.log(theme.get() ?? "light"); // prints light
+   * ```
+   */
   get(): V | undefined;
-  /** Sets the value. Its promise and errors are those of `ReplicatedMap.set`. */
+  /**
+   * Sets the value. Its promise and errors are those of `ReplicatedMap.set`.
+   *
+   * @example
+   * ```ts ignore
+   * import { register } from "@devts/devts/state";
+   *
+   * const theme = node.use("theme", register<string>());
+   * await theme.set("dark");
+   * ```
+   */
   set(value: V, options?: WriteOptions): Promise<void>;
-  /** Calls back for each change on any node, until disposed. */
+  /**
+   * Calls back for each change on any node, until disposed.
+   *
+   * @example
+   * ```ts ignore
+   * import { register } from "@devts/devts/state";
+   *
+   * const theme = node.use("theme", register<string>());
+   * theme.watch((value) => console.log(value)); // prints dark
+   * await theme.set("dark");
+   * ```
+   */
   watch(callback: (value: V | undefined) => void): Disposable;
 }
 
@@ -23,11 +54,40 @@ export interface ReplicatedMultiRegister<V> extends ReplicatedState {
   /**
    * Returns the values on this node: none if no node has set one, several after concurrent
    * writes. They have no particular order. The next `set` replaces all of them.
+   *
+   * @example
+   * ```ts ignore
+   * import { multiRegister } from "@devts/devts/state";
+   *
+   * const note = node.use("note", multiRegister<string>());
+   * await note.set("buy tea");
+   * console.log(note.get()); // prints [ 'buy tea' ]
+   * ```
    */
   get(): V[];
-  /** Sets the value. Its promise and errors are those of `ReplicatedMap.set`. */
+  /**
+   * Sets the value. Its promise and errors are those of `ReplicatedMap.set`.
+   *
+   * @example
+   * ```ts ignore
+   * import { multiRegister } from "@devts/devts/state";
+   *
+   * const note = node.use("note", multiRegister<string>());
+   * await note.set([...note.get(), "buy tea"].join(", "));
+   * ```
+   */
   set(value: V, options?: WriteOptions): Promise<void>;
-  /** Calls back for each change on any node, until disposed. */
+  /**
+   * Calls back for each change on any node, until disposed.
+   *
+   * @example
+   * ```ts ignore
+   * import { multiRegister } from "@devts/devts/state";
+   *
+   * const note = node.use("note", multiRegister<string>());
+   * note.watch((texts) => texts.length > 1 && console.log("conflict", texts));
+   * ```
+   */
   watch(callback: (values: V[]) => void): Disposable;
 }
 

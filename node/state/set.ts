@@ -22,15 +22,67 @@ export interface SetChange {
 export interface ReplicatedSet extends ReplicatedState {
   /** Number of elements. */
   readonly size: number;
-  /** Returns true if an element is in the set on this node. */
+  /**
+   * Returns true if an element is in the set on this node.
+   *
+   * @example
+   * ```ts ignore
+   * import { set } from "@devts/devts/state";
+   *
+   * const tags = node.use("tags", set());
+   * console.log(tags.has("red")); // prints false
+   * ```
+   */
   has(element: string): boolean;
-  /** Adds an element. Its promise and errors are those of `ReplicatedMap.set`. */
+  /**
+   * Adds an element. Its promise and errors are those of `ReplicatedMap.set`.
+   *
+   * @example
+   * ```ts ignore
+   * import { set } from "@devts/devts/state";
+   *
+   * const tags = node.use("tags", set());
+   * await tags.add("red");
+   * ```
+   */
   add(element: string, options?: WriteOptions): Promise<void>;
-  /** Removes an element. Additions that this node has not received yet stay. */
+  /**
+   * Removes an element. Additions that this node has not received yet stay.
+   *
+   * @example
+   * ```ts ignore
+   * import { set } from "@devts/devts/state";
+   *
+   * const tags = node.use("tags", set());
+   * await tags.delete("red");
+   * ```
+   */
   delete(element: string, options?: WriteOptions): Promise<void>;
-  /** Iterates over the elements, in no particular order. */
+  /**
+   * Iterates over the elements, in no particular order.
+   *
+   * @example
+   * ```ts ignore
+   * import { set } from "@devts/devts/state";
+   *
+   * const tags = node.use("tags", set());
+   * await tags.add("red");
+   * console.log([...tags.values()]); // prints [ 'red' ]
+   * ```
+   */
   values(): IterableIterator<string>;
-  /** Calls back when any node adds or removes an element, until disposed. */
+  /**
+   * Calls back when any node adds or removes an element, until disposed.
+   *
+   * @example
+   * ```ts ignore
+   * import { set } from "@devts/devts/state";
+   *
+   * const tags = node.use("tags", set());
+   * tags.watch(({ element, isIn }) => console.log(element, isIn)); // prints red true
+   * await tags.add("red");
+   * ```
+   */
   watch(callback: (change: SetChange) => void): Disposable;
 }
 

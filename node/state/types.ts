@@ -173,14 +173,40 @@ export interface ReplicatedState extends AsyncDisposable {
    * other member leaves before it has sent everything, or if this node is a guest without a
    * right to the state.
    *
+   * @example
+   * ```ts ignore
+   * import { map } from "@devts/devts/state";
+   *
+   * const prices = node.use("prices", map<number>());
+   * await prices.sync({ timeout: 5_000 });
+   * ```
+   *
    * @throws {RangeError} If the timeout is out of its range.
    */
   sync(options?: SyncOptions): Promise<void>;
-  /** Returns a hash of 16 hexadecimal digits, which is equal on nodes with the same entries. */
+  /**
+   * Returns a hash of 16 hexadecimal digits, which is equal on nodes with the same entries.
+   *
+   * @example
+   * ```ts ignore
+   * import { map } from "@devts/devts/state";
+   *
+   * const prices = node.use("prices", map<number>());
+   * console.log(prices.hash()); // compare it between nodes
+   * ```
+   */
   hash(): string;
   /**
    * Ends the state on this node after its storage has committed all writes. If the storage
    * fails, the log says how many writes are not stored.
+   *
+   * @example
+   * ```ts ignore
+   * import { map } from "@devts/devts/state";
+   *
+   * const prices = node.use("prices", map<number>());
+   * await prices.close();
+   * ```
    */
   close(): Promise<void>;
 }

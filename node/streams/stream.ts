@@ -80,6 +80,15 @@ const DONE: Promise<void> = Promise.resolve();
  * - **Iteration** receives in a loop. Leaving the loop does not close the stream, and another
  *   loop can continue.
  *
+ * @example
+ * ```ts ignore
+ * import { createNode } from "@devts/devts";
+ *
+ * await using node = createNode({ cluster: "demo" });
+ * node.onStream("echo", (stream) => stream.readable.pipeTo(stream.writable));
+ * const stream = await node.openStream(node.id, "echo");
+ * ```
+ *
  * @typeParam Sent The messages that this end sends.
  * @typeParam Received The messages that this end receives.
  */
@@ -92,6 +101,11 @@ export interface Stream<Sent = unknown, Received = unknown>
   /**
    * Sends a message. Do not write to its bytes until the promise settles.
    *
+   * @example
+   * ```ts ignore
+   * await stream.send(new Uint8Array(65_536));
+   * ```
+   *
    * @returns Resolves once there is room for more, which does not mean that the message has
    * arrived. Rejects if the stream has failed or this end is closed. Also rejects with a
    * `TypeError` if the message cannot be encoded, and with a `RangeError` if it is longer than
@@ -102,16 +116,36 @@ export interface Stream<Sent = unknown, Received = unknown>
   /**
    * Resolves to the next message, or to `undefined` after the other end has closed. Rejects if
    * the stream has failed, and with a `TypeError` if another `receive` is pending.
+   *
+   * @example
+   * ```ts ignore
+   * await stream.send("hello"); // the other end echoes it
+   * console.log(await stream.receive()); // prints hello
+   * ```
    */
   receive(): Promise<Received | undefined>;
   /**
    * Returns the memory of a received `Uint8Array` for later messages of the same length. This
    * helps programs that receive gigabytes: the garbage collector pauses them for some ms for
    * each 64 MiB that it frees.
+   *
+   * @example
+   * ```ts ignore
+   * await stream.send(new Uint8Array(65_536)); // the other end echoes it
+   * const bytes = await stream.receive();
+   * if (bytes instanceof Uint8Array) stream.release(bytes); // do not use them after this
+   * ```
    */
   release(bytes: Uint8Array): void;
   /**
    * Closes this direction. May be called several times.
+   *
+   * @example
+   * ```ts ignore
+   * await stream.close();
+   * for await (const message of stream) console.log(message);
+   * await stream.closed;
+   * ```
    *
    * @returns Resolves after the other node has received everything. Rejects if the stream fails
    * before.
@@ -120,6 +154,11 @@ export interface Stream<Sent = unknown, Received = unknown>
   /**
    * Ends both directions immediately. Messages that were not received are lost, and the other
    * end gets the reason. Has no effect on a stream that has ended.
+   *
+   * @example
+   * ```ts ignore
+   * stream.abort(new Error("the user has cancelled"));
+   * ```
    */
   abort(reason?: unknown): void;
   /** Resolves after both directions were closed. Rejects if the stream fails. */

@@ -2,7 +2,7 @@
  * A router that reaches other nodes through a NATS server, or through a cluster of servers:
  * every node is a client.
  *
- * ```ts ignore
+ * ```ts ignore check
  * import { createNode } from "@devts/devts";
  * import { natsRouter } from "@devts/devts/routing/nats";
  *

@@ -50,7 +50,7 @@ export interface TestMembershipOptions {
  * partitions and restarts.
  *
  * @example A membership's test file
- * ```ts ignore
+ * ```ts ignore check
  * import { heartbeat } from "@devts/routing/heartbeat";
  * import { testMembership } from "@devts/routing/testing";
  *

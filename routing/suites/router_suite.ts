@@ -51,7 +51,7 @@ export interface TestRouterOptions {
  * Call it for each topology that the router supports.
  *
  * @example A router's test file
- * ```ts ignore
+ * ```ts ignore check
  * import { peerRouter } from "@devts/routing/peer";
  * import { testRouter } from "@devts/routing/testing";
  *
