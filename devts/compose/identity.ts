@@ -175,7 +175,7 @@ async function certificateOf(
  * import { readSecretFile } from "@devts/devts/identity";
  * import { createSecret } from "@devts/devts/protocol/secret";
  *
- * await Deno.writeTextFile("secret.txt", createSecret(), { mode: 0o600 });
+ * await Deno.writeFile("secret.txt", createSecret(), { mode: 0o600 });
  * const secret = await readSecretFile("secret.txt");
  * ```
  *

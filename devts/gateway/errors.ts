@@ -29,6 +29,7 @@ const MAX_REPORTS = 10;
  *     if (this.store.get("isClosed")) throw new GatewayError(409, "The room is closed");
  *   }
  * }
+ * const rooms = define.objects("rooms", Room);
  * ```
  */
 export class GatewayError extends Error {

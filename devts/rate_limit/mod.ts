@@ -90,7 +90,18 @@ const OPTIONS: OptionNames<RateLimitOptions> = {
   ...OBJECTS_OPTIONS,
 };
 
-/** The rate limit of all nodes that use the same name. A key is any string or number, such as a user's id. */
+/**
+ * The rate limit of all nodes that use the same name. A key is any string or number, such as a user's id.
+ *
+ * @example
+ * ```ts ignore
+ * import { createNode } from "@devts/devts";
+ * import { rateLimit } from "@devts/devts/rate-limit";
+ *
+ * await using node = createNode({ cluster: "shop" });
+ * const logins = node.use("logins", rateLimit({ limit: 5, window: 60_000 }));
+ * ```
+ */
 export interface RateLimit {
   /** The counters of this node. */
   readonly counters: RateLimitCounters;
@@ -106,9 +117,6 @@ export interface RateLimit {
    *
    * @example
    * ```ts ignore
-   * import { rateLimit } from "@devts/devts/rate-limit";
-   *
-   * const logins = node.use("logins", rateLimit({ limit: 5, window: 60_000 }));
    * const { isAllowed, remaining } = await logins.take("ada");
    * console.log(isAllowed, remaining); // prints true 4
    * ```
@@ -123,9 +131,6 @@ export interface RateLimit {
    *
    * @example
    * ```ts ignore
-   * import { rateLimit } from "@devts/devts/rate-limit";
-   *
-   * const logins = node.use("logins", rateLimit({ limit: 5, window: 60_000 }));
    * await logins.take("ada");
    * await logins.giveBack("ada"); // the password could not be checked
    * ```
@@ -138,9 +143,6 @@ export interface RateLimit {
    *
    * @example
    * ```ts ignore
-   * import { rateLimit } from "@devts/devts/rate-limit";
-   *
-   * const logins = node.use("logins", rateLimit({ limit: 5, window: 60_000 }));
    * await logins.reset("ada"); // after a successful login
    * ```
    */

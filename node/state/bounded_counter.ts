@@ -64,6 +64,15 @@ export interface BoundedCounterOptions extends StateOptions {
  * which the default durability is `"fsync"`. Without a storage, or with a new one, it gets the share
  * from other nodes, and an amount that it took shortly before the restart may be taken again. So if
  * a machine is lost, start another one with the id of its node.
+ *
+ * @example
+ * ```ts ignore
+ * import { createNode } from "@devts/devts";
+ * import { boundedCounters } from "@devts/devts/state";
+ *
+ * await using node = createNode({ cluster: "shop" });
+ * const seats = node.use("seats", boundedCounters({ limit: 2, replicas: [node.id] }));
+ * ```
  */
 export interface BoundedCounters extends ReplicatedState {
   /**
@@ -71,9 +80,6 @@ export interface BoundedCounters extends ReplicatedState {
    *
    * @example
    * ```ts ignore
-   * import { boundedCounters } from "@devts/devts/state";
-   *
-   * const seats = node.use("seats", boundedCounters({ limit: 2, replicas: [node.id] }));
    * console.log(seats.get("friday")); // prints 2
    * ```
    */
@@ -83,9 +89,6 @@ export interface BoundedCounters extends ReplicatedState {
    *
    * @example
    * ```ts ignore
-   * import { boundedCounters } from "@devts/devts/state";
-   *
-   * const seats = node.use("seats", boundedCounters({ limit: 2, replicas: [node.id] }));
    * console.log(await seats.take("friday", 2), await seats.take("friday")); // prints true false
    * ```
    *
@@ -100,9 +103,6 @@ export interface BoundedCounters extends ReplicatedState {
    *
    * @example
    * ```ts ignore
-   * import { boundedCounters } from "@devts/devts/state";
-   *
-   * const seats = node.use("seats", boundedCounters({ limit: 2, replicas: [node.id] }));
    * await seats.add("friday", 10);
    * console.log(seats.get("friday")); // prints 12
    * ```
@@ -117,9 +117,6 @@ export interface BoundedCounters extends ReplicatedState {
    *
    * @example
    * ```ts ignore
-   * import { boundedCounters } from "@devts/devts/state";
-   *
-   * const seats = node.use("seats", boundedCounters({ limit: 2, replicas: [node.id] }));
    * await seats.takeOver("retired-server");
    * ```
    *

@@ -1,16 +1,24 @@
 import type { Behaviour } from "../behaviours/scope.ts";
 import { HybridClock, MAX_DRIFT, type Stamp } from "./hlc.ts";
 
-/** A hybrid logical clock of a node, for timestamps in the events of a program. */
+/**
+ * A hybrid logical clock of a node, for timestamps in the events of a program.
+ *
+ * @example
+ * ```ts ignore
+ * import { createNode } from "@devts/devts";
+ * import { hybridClock } from "@devts/devts/state";
+ *
+ * await using node = createNode({ cluster: "shop" });
+ * const clock = node.use("clock", hybridClock());
+ * ```
+ */
 export interface NodeClock {
   /**
    * Returns a timestamp after all that this clock has returned or received.
    *
    * @example
    * ```ts ignore
-   * import { hybridClock } from "@devts/devts/state";
-   *
-   * const clock = node.use("clock", hybridClock());
    * const edit = { text: "hello", stamp: clock.now() };
    * ```
    */
@@ -20,9 +28,6 @@ export interface NodeClock {
    *
    * @example
    * ```ts ignore
-   * import { hybridClock } from "@devts/devts/state";
-   *
-   * const clock = node.use("clock", hybridClock());
    * const edit = { text: "hello", stamp: clock.now() }; // normally from another node
    * clock.receive(edit.stamp);
    * ```

@@ -12,7 +12,18 @@ import { WRITE_OPTIONS } from "./validation.ts";
 import type { ReplicatedState, StateOptions, WriteOptions } from "./types.ts";
 import { quoted } from "../common/options.ts";
 
-/** A number that all nodes can add to. No addition is lost. */
+/**
+ * A number that all nodes can add to. No addition is lost.
+ *
+ * @example
+ * ```ts ignore
+ * import { createNode } from "@devts/devts";
+ * import { counter } from "@devts/devts/state";
+ *
+ * await using node = createNode({ cluster: "shop" });
+ * const visits = node.use("visits", counter());
+ * ```
+ */
 export interface ReplicatedCounter extends ReplicatedState {
   /** The sum of all additions that this node knows. */
   readonly value: number;
@@ -21,9 +32,6 @@ export interface ReplicatedCounter extends ReplicatedState {
    *
    * @example
    * ```ts ignore
-   * import { counter } from "@devts/devts/state";
-   *
-   * const visits = node.use("visits", counter());
    * await visits.add(2);
    * console.log(visits.value); // prints 2
    * ```
@@ -37,9 +45,6 @@ export interface ReplicatedCounter extends ReplicatedState {
    *
    * @example
    * ```ts ignore
-   * import { counter } from "@devts/devts/state";
-   *
-   * const visits = node.use("visits", counter());
    * visits.watch((value) => console.log(value)); // prints 1
    * await visits.add();
    * ```

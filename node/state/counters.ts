@@ -57,16 +57,24 @@ export interface CounterChange {
   readonly value: number;
 }
 
-/** Numbers by key that all nodes can add to. No addition is lost. */
+/**
+ * Numbers by key that all nodes can add to. No addition is lost.
+ *
+ * @example
+ * ```ts ignore
+ * import { createNode } from "@devts/devts";
+ * import { counters } from "@devts/devts/state";
+ *
+ * await using node = createNode({ cluster: "shop" });
+ * const visits = node.use("visits", counters());
+ * ```
+ */
 export interface ReplicatedCounters extends ReplicatedState {
   /**
    * Returns the sum of all additions to a counter that this node knows; 0 without any.
    *
    * @example
    * ```ts ignore
-   * import { counters } from "@devts/devts/state";
-   *
-   * const visits = node.use("visits", counters());
    * console.log(visits.get("/tea")); // prints 0
    * ```
    */
@@ -76,9 +84,6 @@ export interface ReplicatedCounters extends ReplicatedState {
    *
    * @example
    * ```ts ignore
-   * import { counters } from "@devts/devts/state";
-   *
-   * const visits = node.use("visits", counters());
    * console.log(await visits.add("/tea", 2)); // prints 2
    * ```
    *
@@ -93,9 +98,6 @@ export interface ReplicatedCounters extends ReplicatedState {
    *
    * @example
    * ```ts ignore
-   * import { counters } from "@devts/devts/state";
-   *
-   * const visits = node.use("visits", counters());
    * await visits.add("/shop/tea");
    * console.log(...visits.entries({ prefix: "/shop/" })); // prints [ '/shop/tea', 1 ]
    * ```
@@ -109,9 +111,6 @@ export interface ReplicatedCounters extends ReplicatedState {
    *
    * @example
    * ```ts ignore
-   * import { counters } from "@devts/devts/state";
-   *
-   * const visits = node.use("visits", counters());
    * visits.watch(({ key, value }) => console.log(key, value)); // prints /tea 1
    * await visits.add("/tea");
    * ```

@@ -111,8 +111,10 @@ export class HybridClock {
  *
  * @example
  * ```ts ignore
+ * import { createNode } from "@devts/devts";
  * import { compareStamps, hybridClock } from "@devts/devts/state";
  *
+ * await using node = createNode({ cluster: "shop" });
  * const clock = node.use("clock", hybridClock());
  * console.log(compareStamps(clock.now(), clock.now()) < 0); // prints true
  * ```

@@ -85,6 +85,15 @@ export interface ReadOptions {
 /**
  * A list of entries of which every node that uses it has a complete copy. All nodes have the
  * same order. Durability, storage and limits are those of a map.
+ *
+ * @example
+ * ```ts ignore
+ * import { createNode } from "@devts/devts";
+ * import { log } from "@devts/devts/state";
+ *
+ * await using node = createNode({ cluster: "shop" });
+ * const chat = node.use("chat", log<string>());
+ * ```
  */
 export interface ReplicatedLog<T> extends ReplicatedState {
   /** Number of entries. */
@@ -94,9 +103,6 @@ export interface ReplicatedLog<T> extends ReplicatedState {
    *
    * @example
    * ```ts ignore
-   * import { log } from "@devts/devts/state";
-   *
-   * const chat = node.use("chat", log<string>());
    * await chat.append("hello", { id: "message-1" }); // a retry adds nothing
    * ```
    *
@@ -111,9 +117,6 @@ export interface ReplicatedLog<T> extends ReplicatedState {
    *
    * @example
    * ```ts ignore
-   * import { log } from "@devts/devts/state";
-   *
-   * const chat = node.use("chat", log<string>());
    * await chat.append("hello");
    * for (const { value } of chat.entries()) console.log(value); // prints hello
    * ```
@@ -129,9 +132,6 @@ export interface ReplicatedLog<T> extends ReplicatedState {
    *
    * @example
    * ```ts ignore
-   * import { log } from "@devts/devts/state";
-   *
-   * const chat = node.use("chat", log<string>());
    * await chat.append("bye");
    * for await (const { value } of chat.read()) if (value === "bye") break;
    * ```

@@ -16,6 +16,15 @@ export interface PresenceChange<S> {
 /**
  * A status for each present node, such as its load or the cursor of its user. The status is
  * removed when the node leaves.
+ *
+ * @example
+ * ```ts ignore
+ * import { createNode } from "@devts/devts";
+ * import { presence } from "@devts/devts/state";
+ *
+ * await using node = createNode({ cluster: "shop" });
+ * const load = node.use("load", presence(0));
+ * ```
  */
 export interface Presence<S> extends AsyncDisposable {
   /** The status of this node; `undefined` until it is set. */
@@ -27,9 +36,6 @@ export interface Presence<S> extends AsyncDisposable {
    *
    * @example
    * ```ts ignore
-   * import { presence } from "@devts/devts/state";
-   *
-   * const load = node.use("load", presence(0));
    * for (const [id, requests] of load.all()) console.log(id, requests);
    * ```
    */
@@ -39,9 +45,6 @@ export interface Presence<S> extends AsyncDisposable {
    *
    * @example
    * ```ts ignore
-   * import { presence } from "@devts/devts/state";
-   *
-   * const load = node.use("load", presence(0));
    * await load.set(7);
    * ```
    */
@@ -51,9 +54,6 @@ export interface Presence<S> extends AsyncDisposable {
    *
    * @example
    * ```ts ignore
-   * import { presence } from "@devts/devts/state";
-   *
-   * const load = node.use("load", presence(0));
    * load.watch(({ id, state }) => console.log(id, state));
    * ```
    */
@@ -63,9 +63,6 @@ export interface Presence<S> extends AsyncDisposable {
    *
    * @example
    * ```ts ignore
-   * import { presence } from "@devts/devts/state";
-   *
-   * const load = node.use("load", presence(0));
    * await load.close();
    * ```
    */

@@ -8,16 +8,24 @@ import type { ReplicatedState, StateOptions, WriteOptions } from "./types.ts";
 /** The one key of a register. */
 const KEY = "value";
 
-/** One value that all nodes can set. The last write wins. */
+/**
+ * One value that all nodes can set. The last write wins.
+ *
+ * @example
+ * ```ts ignore
+ * import { createNode } from "@devts/devts";
+ * import { register } from "@devts/devts/state";
+ *
+ * await using node = createNode({ cluster: "shop" });
+ * const theme = node.use("theme", register<string>());
+ * ```
+ */
 export interface ReplicatedRegister<V> extends ReplicatedState {
   /**
    * Returns the value on this node; `undefined` if no node has set it.
    *
    * @example
    * ```ts ignore
-   * import { register } from "@devts/devts/state";
-   *
-   * const theme = node.use("theme", register<string>());
    * console.log(theme.get() ?? "light"); // prints light
    * ```
    */
@@ -27,9 +35,6 @@ export interface ReplicatedRegister<V> extends ReplicatedState {
    *
    * @example
    * ```ts ignore
-   * import { register } from "@devts/devts/state";
-   *
-   * const theme = node.use("theme", register<string>());
    * await theme.set("dark");
    * ```
    */
@@ -39,9 +44,6 @@ export interface ReplicatedRegister<V> extends ReplicatedState {
    *
    * @example
    * ```ts ignore
-   * import { register } from "@devts/devts/state";
-   *
-   * const theme = node.use("theme", register<string>());
    * theme.watch((value) => console.log(value)); // prints dark
    * await theme.set("dark");
    * ```
@@ -49,7 +51,18 @@ export interface ReplicatedRegister<V> extends ReplicatedState {
   watch(callback: (value: V | undefined) => void): Disposable;
 }
 
-/** One value that all nodes can set. The values of concurrent writes are all kept. */
+/**
+ * One value that all nodes can set. The values of concurrent writes are all kept.
+ *
+ * @example
+ * ```ts ignore
+ * import { createNode } from "@devts/devts";
+ * import { multiRegister } from "@devts/devts/state";
+ *
+ * await using node = createNode({ cluster: "shop" });
+ * const note = node.use("note", multiRegister<string>());
+ * ```
+ */
 export interface ReplicatedMultiRegister<V> extends ReplicatedState {
   /**
    * Returns the values on this node: none if no node has set one, several after concurrent
@@ -57,9 +70,6 @@ export interface ReplicatedMultiRegister<V> extends ReplicatedState {
    *
    * @example
    * ```ts ignore
-   * import { multiRegister } from "@devts/devts/state";
-   *
-   * const note = node.use("note", multiRegister<string>());
    * await note.set("buy tea");
    * console.log(note.get()); // prints [ 'buy tea' ]
    * ```
@@ -70,9 +80,6 @@ export interface ReplicatedMultiRegister<V> extends ReplicatedState {
    *
    * @example
    * ```ts ignore
-   * import { multiRegister } from "@devts/devts/state";
-   *
-   * const note = node.use("note", multiRegister<string>());
    * await note.set([...note.get(), "buy tea"].join(", "));
    * ```
    */
@@ -82,9 +89,6 @@ export interface ReplicatedMultiRegister<V> extends ReplicatedState {
    *
    * @example
    * ```ts ignore
-   * import { multiRegister } from "@devts/devts/state";
-   *
-   * const note = node.use("note", multiRegister<string>());
    * note.watch((texts) => texts.length > 1 && console.log("conflict", texts));
    * ```
    */

@@ -18,6 +18,15 @@ export interface SetChange {
 /**
  * A set of strings that all nodes can change. **An addition wins over a concurrent removal.**
  * Elements are strings of at most 900 bytes.
+ *
+ * @example
+ * ```ts ignore
+ * import { createNode } from "@devts/devts";
+ * import { set } from "@devts/devts/state";
+ *
+ * await using node = createNode({ cluster: "shop" });
+ * const tags = node.use("tags", set());
+ * ```
  */
 export interface ReplicatedSet extends ReplicatedState {
   /** Number of elements. */
@@ -27,9 +36,6 @@ export interface ReplicatedSet extends ReplicatedState {
    *
    * @example
    * ```ts ignore
-   * import { set } from "@devts/devts/state";
-   *
-   * const tags = node.use("tags", set());
    * console.log(tags.has("red")); // prints false
    * ```
    */
@@ -39,9 +45,6 @@ export interface ReplicatedSet extends ReplicatedState {
    *
    * @example
    * ```ts ignore
-   * import { set } from "@devts/devts/state";
-   *
-   * const tags = node.use("tags", set());
    * await tags.add("red");
    * ```
    */
@@ -51,9 +54,6 @@ export interface ReplicatedSet extends ReplicatedState {
    *
    * @example
    * ```ts ignore
-   * import { set } from "@devts/devts/state";
-   *
-   * const tags = node.use("tags", set());
    * await tags.delete("red");
    * ```
    */
@@ -63,9 +63,6 @@ export interface ReplicatedSet extends ReplicatedState {
    *
    * @example
    * ```ts ignore
-   * import { set } from "@devts/devts/state";
-   *
-   * const tags = node.use("tags", set());
    * await tags.add("red");
    * console.log([...tags.values()]); // prints [ 'red' ]
    * ```
@@ -76,9 +73,6 @@ export interface ReplicatedSet extends ReplicatedState {
    *
    * @example
    * ```ts ignore
-   * import { set } from "@devts/devts/state";
-   *
-   * const tags = node.use("tags", set());
    * tags.watch(({ element, isIn }) => console.log(element, isIn)); // prints red true
    * await tags.add("red");
    * ```

@@ -144,7 +144,18 @@ export interface StateCounters {
   readonly withheld: number;
 }
 
-/** The methods that all kinds of replicated state share. */
+/**
+ * The methods that all kinds of replicated state share.
+ *
+ * @example
+ * ```ts ignore
+ * import { createNode } from "@devts/devts";
+ * import { map } from "@devts/devts/state";
+ *
+ * await using node = createNode({ cluster: "shop" });
+ * const prices = node.use("prices", map<number>());
+ * ```
+ */
 export interface ReplicatedState extends AsyncDisposable {
   /**
    * Resolves once the storage has been read, or at once without one. Until then writes wait,
@@ -175,9 +186,6 @@ export interface ReplicatedState extends AsyncDisposable {
    *
    * @example
    * ```ts ignore
-   * import { map } from "@devts/devts/state";
-   *
-   * const prices = node.use("prices", map<number>());
    * await prices.sync({ timeout: 5_000 });
    * ```
    *
@@ -189,9 +197,6 @@ export interface ReplicatedState extends AsyncDisposable {
    *
    * @example
    * ```ts ignore
-   * import { map } from "@devts/devts/state";
-   *
-   * const prices = node.use("prices", map<number>());
    * console.log(prices.hash()); // compare it between nodes
    * ```
    */
@@ -202,9 +207,6 @@ export interface ReplicatedState extends AsyncDisposable {
    *
    * @example
    * ```ts ignore
-   * import { map } from "@devts/devts/state";
-   *
-   * const prices = node.use("prices", map<number>());
    * await prices.close();
    * ```
    */
