@@ -269,6 +269,18 @@ export interface GatewayCounters {
 /**
  * A handler of requests.
  *
+ * @example
+ * ```ts ignore
+ * import { createNode } from "@devts/devts";
+ * import { gateway } from "@devts/devts/gateway";
+ *
+ * await using node = createNode({ cluster: "shop" });
+ * const api = gateway({
+ *   authorize: ({ headers }) => headers.get("x-user"), // set by your proxy
+ *   events: { typing: { node, emit: (user) => user === "ada" } },
+ * });
+ * ```
+ *
  * @typeParam D The options that define it, from which `client()` takes its types.
  */
 export interface Gateway<D = unknown> {
@@ -277,9 +289,6 @@ export interface Gateway<D = unknown> {
    *
    * @example
    * ```ts ignore
-   * import { gateway } from "@devts/devts/gateway";
-   *
-   * const api = gateway({ authorize: ({ headers }) => headers.get("x-user") }); // set by your proxy
    * const response = await api(new Request("http://localhost/api/openapi.json"));
    * console.log(response.status); // prints 401
    * ```
@@ -290,10 +299,8 @@ export interface Gateway<D = unknown> {
    *
    * @example
    * ```ts ignore
-   * import { gateway } from "@devts/devts/gateway";
    * import { createServer } from "node:http";
    *
-   * const api = gateway({ authorize: ({ headers }) => headers.get("x-user") }); // set by your proxy
    * const server = createServer(api.node);
    * ```
    */
@@ -303,9 +310,6 @@ export interface Gateway<D = unknown> {
    *
    * @example
    * ```ts ignore
-   * import { gateway } from "@devts/devts/gateway";
-   *
-   * const api = gateway({ authorize: ({ headers }) => headers.get("x-user") }); // set by your proxy
    * await api.recheck(); // after you have ended a session
    * ```
    */

@@ -41,8 +41,11 @@ export interface Lock extends Lease, AsyncDisposable {
    *
    * @example
    * ```ts ignore
+   * import { createNode } from "@devts/devts";
    * import { coordination } from "@devts/devts/coordination";
+   * import { memoryStorage } from "@devts/devts/storage";
    *
+   * await using node = createNode({ cluster: "shop", storage: memoryStorage() });
    * const lock = await node.use("one", coordination()).lock("prices");
    * await lock.release();
    * ```

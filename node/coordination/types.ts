@@ -79,6 +79,9 @@ export interface VersionedValue<T> {
  *
  * All methods reject with a {@linkcode CoordinationError}, which has a `reason`.
  *
+ * A node that drains aborts the signals of `lead` and `once`. It releases their locks when the work has
+ * ended, or when the drain times out. `node.close()` waits up to 1 s for the work.
+ *
  * @example
  * ```ts ignore
  * import { createNode } from "@devts/devts";
