@@ -10,7 +10,7 @@
  * ```ts ignore
  * import { createNode } from "@devts/devts";
  * import { client } from "@devts/devts/client";
- * import { define, DefinedLogObject, mount } from "@devts/devts/define";
+ * import { define, DefinedLogObject, type DefinedStep, mount } from "@devts/devts/define";
  * import { gateway } from "@devts/devts/gateway";
  * import { memoryStorage } from "@devts/devts/storage";
  * import { z } from "zod";
@@ -25,7 +25,7 @@
  *   rooms: define.objects("rooms", Room),
  *   mails: define.jobs("mails", (to: string) => `sent to ${to}`),
  *   news: define.topic<string>("news"),
- *   orders: define.workflow("orders", async (step, item: string) => {
+ *   orders: define.workflow("orders", async (step: DefinedStep<unknown, { confirm: string }>, item: string) => {
  *     await step.waitFor("confirm");
  *     return `sold ${item}`;
  *   }, { labels: () => ({ shop: "main" }) }),

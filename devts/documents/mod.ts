@@ -111,7 +111,7 @@ export interface Documents {
    *
    * @example
    * ```ts ignore
-   * const socket = { send(_data: Uint8Array) {}, close() {} }; // stands for a socket of Bun or Hono
+   * const socket = { readyState: 1, send() {}, close() {} }; // stands for a socket of Bun or Hono
    * const connection = texts.connect("notes", socket, { readOnly: true });
    * connection.receive(Uint8Array.of(0, 0, 1, 0)); // for each message of the socket
    * connection.closed(); // when the socket has closed
