@@ -9,6 +9,7 @@ import {
 } from "../../../node/coordination/tests/_mutant.ts";
 import { jobsWith } from "../jobs.ts";
 import type { NewJob, Task } from "../messages.ts";
+import { Packs } from "../owner/packs/packs.ts";
 import { SIZES, type Sizes } from "../owner/sizes.ts";
 import { JOB, PACK } from "../rows.ts";
 import type { JobFilter, Jobs } from "../types.ts";
@@ -271,3 +272,25 @@ for (const [name, [check, fault]] of Object.entries(RULES)) {
     await assertRejects(() => check((...args) => start(create, ...args)));
   });
 }
+
+Deno.test("plain jobs get no pack if other jobs divide them into too many runs", async () => {
+  const { queue, wait, rows } = await start(jobsWith, 0, SIZES);
+  const addRuns = (count: number): Promise<string[]> =>
+    wait(queue.addMany(Array.from(
+      { length: 5 * count },
+      (_, n) => ({ data: "", priority: Number(n % 5 === 0) }),
+    )));
+  const { dissolve } = Packs.prototype;
+  let dissolved = 0;
+  Packs.prototype.dissolve = function (pack) {
+    dissolved++;
+    dissolve.call(this, pack);
+  };
+  try {
+    await addRuns(8);
+    await addRuns(9);
+  } finally {
+    Packs.prototype.dissolve = dissolve;
+  }
+  assertEquals([rows(PACK), rows(JOB), dissolved], [1, 8 + 45, 0]);
+});

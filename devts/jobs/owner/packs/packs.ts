@@ -52,7 +52,7 @@ export class Packs {
   readonly #changed = new Set<Pack>();
   /** The template of the last new job. */
   #added: Template | null = null;
-  /** The template of the last result of this step, and that which its job had before. */
+  /** The templates of the job that has finished last in this step: with its result, and before that. */
   #done: { template: Template; before: Template } | null = null;
 
   constructor(store: KeyStore, table: Table, context: PacksContext) {
@@ -70,7 +70,7 @@ export class Packs {
     return jobs.length;
   }
 
-  /** Returns true if the pack with this name is in memory, and has a job. */
+  /** Returns true if the pack with this name is in memory, and contains the job `id`. */
   has(name: string, id: string): boolean {
     return this.#all.get(name)?.jobs.has(id) === true;
   }
@@ -97,20 +97,25 @@ export class Packs {
       .map((job) => entryOfPacked(job, pack));
   }
 
-  /** Creates the packs for some jobs that are added in this step, and returns that of each. */
+  /** Creates the packs for `count` jobs that this step adds. Returns the pack of each job that gets one. */
   create(jobs: Iterable<NewJob>, count: number): Map<NewJob, Pack> | null {
     const { cold } = this.#store;
     const { sizes: { pack: sizes }, mayPack } = this.#context;
     if (!sizes || count < sizes.least || !cold) return null;
     if (cold.isWatched || !mayPack?.()) return null;
     const packs = new Map<NewJob, Pack>();
-    const groups = Map.groupBy(
-      jobs,
-      (job) => job.isFresh && isPlain(job) ? packOf(job.id) : null,
-    );
+    const runs = new Map<string | null, number>();
+    let last: string | null = null;
+    const groups = Map.groupBy(jobs, (job) => {
+      const name = job.isFresh && isPlain(job) ? packOf(job.id) : null;
+      if (name !== last) runs.set(name, (runs.get(name) ?? 0) + 1);
+      return last = name;
+    });
     for (const [name, group] of groups) {
       if (name === null || !cold.isKnown(name) || this.#all.has(name)) continue;
       if (group.length < sizes.least || group.length > MAX_PACKED) continue;
+      // Other jobs lie between these, so `flush` would dissolve their pack at once.
+      if ((runs.get(name) ?? 0) > MAX_RUNS) continue;
       const pack = this.#add(name);
       for (const job of group) packs.set(job, pack);
     }
