@@ -48,5 +48,5 @@ export function describeDifferences(
     quoted(owner.node)
   }: ${
     differences.join("; ")
-  }. The owner enforces its own, so pass the same to jobs() on all nodes`;
+  }. The owner enforces its own, so give the queue the same options on all nodes`;
 }
