@@ -4,7 +4,7 @@
  */
 import type { Group, Outcome, Result, Task } from "./messages.ts";
 
-/** Number of results from which they travel in groups. */
+/** Minimum number of results that a worker sends in groups. */
 export const MANY = 16;
 
 const NO_BYTES = new Uint8Array();
@@ -39,7 +39,7 @@ export function groupResults(results: readonly Result[]): Group<Result>[] {
   );
 }
 
-/** A long queue asks twice: for the rows that a call needs, and in that call. */
+/** Caches the results, as a long queue reads them twice: to load their rows, and to record them. */
 const known = new WeakMap<readonly Group<Result>[], readonly Result[]>();
 
 export function resultsIn(groups: readonly Group<Result>[]): readonly Result[] {

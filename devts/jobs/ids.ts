@@ -14,7 +14,7 @@ export const MAX_PACKED_BYTES = 512;
 /** Maximum age of the time in a shared half, in ms. */
 const MAX_AGE = 20;
 
-/** An `f` after the version marks an id, so that a queue looks for no pack of most others. */
+/** An `f` after the version marks the ids that can be in a pack. For other ids, a queue skips that lookup. */
 const MARKED = /^[\da-f]{8}-[\da-f]{4}-7f[\da-f]{2}-[\da-f-]{17}$/;
 
 /** Returns the name of the only pack that can have a job; `null` if none can. */
@@ -41,7 +41,7 @@ function startOf(now: number): string {
   return `${time.slice(0, 8)}-${time.slice(8)}-7`;
 }
 
-/** The numbers of jobs in a new pack. */
+/** The minimum and maximum number of jobs in a new pack. */
 export interface PackSizes {
   readonly least: number;
   readonly most: number;

@@ -49,7 +49,7 @@ export class Entry {
   indexedSize = 0;
   /** The row of a running job, so that its end needs no decoding. */
   row: JobRow | undefined;
-  /** The pack that stands for its row, and for the first of its index rows. */
+  /** The pack that stores the job. It then has no row of its own, and shares an index row with its run. */
   pack: Pack | undefined;
 
   /** The row of the job takes `length` bytes. */

@@ -16,7 +16,7 @@
  * | `x/key/KEY`            | a `KeyRow`                                 |              |                    |
  * | `totals`               | the {@linkcode Totals}                     |              |                    |
  *
- * A job that runs keeps the rows that it had while it waited. Packed jobs share rows: see `../packs/run_rows.ts`.
+ * A job that runs keeps the rows that it had while it waited. Packed jobs share rows: see `packs/run_rows.ts`.
  */
 import { partitionOf } from "@devts/node/objects/internal";
 import type { Codec } from "@devts/protocol";
@@ -54,7 +54,7 @@ export interface Totals extends Record<Place, number> {
   keyRules: string;
   /** The name after which key rows still await a review, as those options or the clock have changed; `null` if none do. */
   unreviewed: string | null;
-  /** The number up to which the index of tenants has the open jobs: see `tenant_index.ts`. It is missing without that index. */
+  /** The number up to which the index of tenants has the open jobs: see `long/tenant_index.ts`. It is missing without that index. */
   tenanted?: number | undefined;
   bytes: JobBytes;
   /**
@@ -116,7 +116,7 @@ export function tenantIn(name: string): string {
   );
 }
 
-/** Returns the names of the index rows of a job at a place, without the one for which its pack stands. */
+/** Returns the names of the index rows of a job at a place, except the one that a packed job shares with its run. */
 export function indexRowsOf(entry: Entry, place: Place): string[] {
   const { number, priority, due } = entry;
   if (entry.pack) {

@@ -8,7 +8,7 @@ import type { Entry } from "./entry.ts";
 import { BY_TURN, Order } from "./order.ts";
 
 /** The ready jobs of a tenant that are not blocked. Its horizon does not count cold jobs: 0 means none, and more means maybe. */
-export class Tenant extends Order<Entry> {
+class Tenant extends Order<Entry> {
   readonly name: string;
   readonly #tenants: Tenants;
 

@@ -25,12 +25,12 @@ type OnLoad = (consumer: StoredConsumer, group: Group) => void;
 export class Consumers {
   readonly #store: HeadStore;
   readonly #context: GroupContext;
-  readonly #onLoad: OnLoad | undefined;
+  readonly #onLoad: OnLoad;
   readonly #all = new Map<string, StoredConsumer>();
   readonly #deadTotal = { bytes: 0 };
 
   /** `onLoad` is called with each group before a worker uses it. */
-  constructor(store: HeadStore, context: GroupContext, onLoad?: OnLoad) {
+  constructor(store: HeadStore, context: GroupContext, onLoad: OnLoad) {
     this.#onLoad = onLoad;
     this.#store = store;
     this.#context = context;
@@ -121,7 +121,7 @@ export class Consumers {
     const { name, rows, dead } = consumer;
     const group = new Group(name, rows, dead, this.#context);
     await group.load();
-    this.#onLoad?.(consumer, group);
+    this.#onLoad(consumer, group);
     return consumer.group = group;
   }
 

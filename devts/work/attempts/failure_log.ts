@@ -12,7 +12,7 @@ const MAX_QUOTE = 300;
 
 type Kind = "retried" | "failed";
 
-/** The level of the lines about attempts that another one follows. */
+/** The log level for attempts that are retried or repeated. */
 export type RetryLogLevel = "warn" | "info";
 
 /** Returns the option `retryLogLevel`, or its default. `what` starts the message of an error. */

@@ -11,11 +11,7 @@ import {
   type Where,
 } from "@devts/node/objects";
 import type { InternalObjects } from "@devts/node/objects/internal";
-import {
-  checkChoice,
-  checkCount,
-  checkNumber,
-} from "../../work/attempts/checks.ts";
+import { checkChoice, checkCount } from "../../work/attempts/checks.ts";
 import type { OutboxPump } from "../../work/outbox/pump.ts";
 import { FILTERS, RUN } from "../rows.ts";
 import { ownLabels } from "../run/labels.ts";
@@ -55,8 +51,7 @@ export class RunFinder {
   async find(where: Where, options: FindOptions = {}): Promise<RunPage> {
     checkOptionNames(this.#what, options, FIND_OPTIONS);
     const { limit = 50, after = null, signal } = options;
-    checkCount(`${this.#what}: limit`, limit, 1);
-    checkNumber(`${this.#what}: limit`, limit, 1, MAX_PAGE);
+    checkCount(`${this.#what}: limit`, limit, 1, MAX_PAGE);
     const filter = await this.#prepare(where, options);
     if (!filter) return await this.#byLabels(where, options);
     if (this.#isLabelled(filter) && !isStateCursor(after)) {

@@ -107,8 +107,8 @@ export class RunIndex {
   }
 
   /**
-   * Returns the summary for each entry, or `null` if its run is gone. It asks a run itself only if the storage cannot
-   * tell. `isPeeked` says that the entries already have what the storage can tell.
+   * Returns the summary for each entry, or `null` if its run is gone. It calls a run only if its stored head is
+   * unavailable. `isPeeked` is true if the stored heads were already read into the entries.
    */
   async summaries(
     entries: readonly Listed[],

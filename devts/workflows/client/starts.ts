@@ -61,7 +61,7 @@ export class Starts implements StartRows {
     if (input.length > this.#payloads.max) {
       throw new RangeError("its input is too long");
     }
-    // This throws for bytes that are no value. SQL can pass any.
+    // SQL can pass any bytes, so this throws if they cannot be decoded.
     if ("bytes" in data) this.#payloads.decode(input);
     const { cluster, name } = this.#scope;
     const origin = {

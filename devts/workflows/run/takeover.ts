@@ -1,7 +1,7 @@
 /**
  * Wakes two kinds of runs ahead of their alarms, once for each partition that a process takes:
  *
- * - Blocked runs, as other code comes with another process.
+ * - Blocked runs, as the new process may have the code that matches their histories.
  * - Runs that were executing on a server whose clock was ahead. Their alarms say "now" by that clock. Such an alarm is
  *   **marked** by its last digits, so that the index distinguishes it from the end of a sleep. One sleep in a thousand ends at such
  *   a time too. Its run is replayed, and sleeps on.

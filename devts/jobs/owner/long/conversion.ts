@@ -6,7 +6,7 @@ import { Indexes } from "./indexes.ts";
 
 /** Number of further jobs that a commit indexes for each one that was added. None is evicted before the end. */
 const LEAD = 4;
-/** What a job without index rows of its own counts in a page. */
+/** Cost of indexing a packed job, relative to one with its own index rows. */
 const PACKED_COST = 1 / 16;
 
 /**
