@@ -2,6 +2,7 @@
  * Decides which requests `inspect` answers. With a credential, it answers those that send it.
  * Without one, it answers only requests from this machine.
  */
+import { hash, timingSafeEqual } from "node:crypto";
 import { quoted } from "@devts/node/internal";
 import { secretCommand } from "@devts/protocol/secret";
 
@@ -19,7 +20,7 @@ export interface ConnectionInfo {
 export type Guard = (
   request: Request,
   info: ConnectionInfo,
-) => Promise<Response | null>;
+) => Response | null;
 
 /**
  * Returns a guard that accepts each of some credentials; `undefined` stands for none.
@@ -35,11 +36,11 @@ export function guardOf(...credentials: (string | undefined)[]): Guard {
       `Cannot inspect with a credential of ${short.length} characters: use ${MIN_LENGTH} or more, such as the output of \`${secretCommand()}\``,
     );
   }
-  const expected = Promise.all(accepted.map(digest));
-  return async ({ headers }) => {
+  const expected = accepted.map(digest);
+  return ({ headers }) => {
     const login = loginIn(headers);
-    const given = login && await digest(login.credential);
-    if (given && (await expected).some((one) => isEqual(given, one))) {
+    const given = login && digest(login.credential);
+    if (given && expected.some((one) => timingSafeEqual(given, one))) {
       return null;
     }
     return new Response("The dashboard needs the credential of `inspect`.\n", {
@@ -56,18 +57,18 @@ export function guardOf(...credentials: (string | undefined)[]): Guard {
 function refuseRemote(
   request: Request,
   info: ConnectionInfo,
-): Promise<Response | null> {
+): Response | null {
   const remote = remoteOf(info);
   const { hostname } = new URL(request.url);
   if (remote !== null && isLocal(remote) && isLocal(hostname)) {
-    return Promise.resolve(null);
+    return null;
   }
   const why = remote === null
     ? "the server does not say where the request comes from"
     : "the request does not come from this machine";
   const text =
     `Refused: ${why}. Pass a credential: inspect(node, { credential }).\n`;
-  return Promise.resolve(new Response(text, { status: 403 }));
+  return new Response(text, { status: 403 });
 }
 
 function isLocal(host: string): boolean {
@@ -118,15 +119,7 @@ function loginIn(
   }
 }
 
-async function digest(text: string): Promise<Uint8Array> {
-  const bytes = new TextEncoder().encode(text);
-  return new Uint8Array(await crypto.subtle.digest("SHA-256", bytes));
-}
-
-/** Compares digests in constant time. */
-function isEqual(a: Uint8Array, b: Uint8Array): boolean {
-  return a.reduce(
-    (difference, byte, at) => difference | byte ^ (b[at] ?? 0),
-    0,
-  ) === 0;
+/** Gives all credentials one length, as a comparison in constant time requires. */
+function digest(text: string): Uint8Array {
+  return hash("sha256", text, "buffer");
 }

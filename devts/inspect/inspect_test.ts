@@ -441,3 +441,9 @@ Deno.test("the server of the dashboard survives malformed requests", async () =>
     assertEquals(answer.split(" ")[1], status, request);
   }
 });
+
+Deno.test("inspect() starts no operation for its credential that could outlast a test", async () => {
+  await using node = nodeOf();
+  // An asynchronous digest of this length would still be pending.
+  inspect(node, { credential: CREDENTIAL.repeat(1e6) });
+});

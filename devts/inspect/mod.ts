@@ -128,7 +128,7 @@ export function inspect<E extends object>(
     const change = request.method === "POST" &&
       changeOf(source, request, senderOf(request, info));
     if (change) {
-      return await refusal(request, info) ?? changeRefusal(request, change) ??
+      return refusal(request, info) ?? changeRefusal(request, change) ??
         await respond(change, hasCredential);
     }
     if (request.method !== "GET" && request.method !== "HEAD") {
@@ -141,7 +141,7 @@ export function inspect<E extends object>(
       return probe(route, isLeaving(node) ? "draining" : state);
     }
     const isMetrics = target === undefined && route === "metrics";
-    const refused = await (isMetrics ? metricsRefusal : refusal)(request, info);
+    const refused = (isMetrics ? metricsRefusal : refusal)(request, info);
     if (refused !== null) return refused;
     if (nodeReport(node).state === "closed") {
       return text("The node is closed.\n", "text/plain", 503);

@@ -10,6 +10,7 @@
 import type { Middleware } from "@devts/node";
 import {
   isPromise,
+  isThenable,
   MAX_TRACE,
   reasonOf,
   type SpanDetails,
@@ -330,9 +331,7 @@ export function telemetry(api: TelemetryApi): Middleware {
 
 /** Turns a thenable, such as a query of an ORM, into a promise. Each call of its own `then` may run it again. */
 function promised<T>(result: T): T {
-  const isThenable = typeof result === "object" && result !== null &&
-    "then" in result && typeof result.then === "function";
-  if (!isThenable || isPromise(result)) return result;
+  if (!isThenable(result) || isPromise(result)) return result;
   // Callers only await a thenable.
   return Promise.resolve(result) as T;
 }
