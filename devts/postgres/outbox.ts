@@ -57,19 +57,13 @@ const ADVICE =
 export const IDENTITY =
   "concat((extract(epoch from pg_postmaster_start_time()) * 1e6)::bigint, ' ', current_database())";
 
-/** Returns the reads of an outbox. `call` adds the cluster to their arguments. */
+/** Returns the reads of the outbox in a snapshot. `call` adds the cluster to their arguments. */
 export function outboxReader(
   call: <T>(op: string, args: object, shape: Shape<T>) => Promise<T>,
 ): OutboxReader {
   return {
-    async look(queue, transactions) {
-      const [last, open] = await call(
-        "look_outbox",
-        { queue, transactions },
-        LOOK,
-      );
-      return { last, open };
-    },
+    look: (queue, transactions) =>
+      call("look_outbox", { queue, transactions }, lookOf),
     read: async (queue, range) =>
       rowsOf(await call("read_outbox", { queue, ...ALL, ...range }, ROWS)),
   };
@@ -80,9 +74,6 @@ export class PostgresOutbox implements Outbox {
   readonly #database: Database;
   readonly #schema: string;
   readonly #context: BackendContext;
-  readonly #reader = outboxReader((op, args, shape) =>
-    this.#call(op, args, shape)
-  );
   /** The last known {@linkcode IDENTITY} of the database. */
   #identity = "";
 
@@ -158,20 +149,19 @@ export class PostgresOutbox implements Outbox {
     );
   }
 
-  async look(
+  look(
     queue: string,
     transactions: readonly string[],
   ): ReturnType<Outbox["look"]> {
     const { cluster } = this.#context;
-    const [last, open] = await this.#database.once({
+    return this.#database.once({
       op: "look_outbox",
       order: "",
       args: () => ({ cluster, queue, transactions }),
       shortcut: () =>
         transactions.length > 0 ? null : { values: [cluster, queue] },
-      shape: LOOK,
+      shape: lookOf,
     });
-    return { last, open };
   }
 
   async take(
@@ -209,7 +199,7 @@ export class PostgresOutbox implements Outbox {
     queue: string,
     range: Pick<OutboxStep, "after" | "through">,
   ): Promise<readonly OutboxRow[]> {
-    return this.#reader.read(queue, range);
+    return this.#rows("read_outbox", queue, { ...ALL, ...range });
   }
 
   find(queue: string, id: string): Promise<OutboxRow[]> {
@@ -260,6 +250,11 @@ export class PostgresOutbox implements Outbox {
       shape,
     });
   }
+}
+
+function lookOf(result: unknown): Awaited<ReturnType<Outbox["look"]>> {
+  const [last, open] = LOOK(result);
+  return { last, open };
 }
 
 function rowsOf(rows: ReturnType<typeof ROWS>): OutboxRow[] {

@@ -138,7 +138,7 @@ export class SharedStatements {
     } catch (error) {
       const isOld = codeOf(error) === UNKNOWN_OPERATION;
       if (isOld) this.#oldInstance = this.#context.instance.number;
-      // One call may be the cause, and each is safe to repeat.
+      // One call may be the cause, and each is idempotent.
       const isOwn = isOld || failureOf(error).kind === "statement" ||
         TIMEOUTS.includes(codeOf(error));
       for (const one of some) {

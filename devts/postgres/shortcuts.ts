@@ -113,14 +113,14 @@ function listsOf(rows: KeyChange["rows"]): string | null {
     const slot = escape(name);
     if (slot.length > MAX_SLOT) return null;
     (value ? slots : deleted).push(slot);
-    // An empty text would be an empty list, and base64 ignores spaces.
+    // An empty string would be an empty array, and base64 ignores spaces.
     if (value) bytes.push(base64(value) || " ");
   }
   const list = (names: string[]): string => quote(names.join(SEPARATOR));
   return `${list(slots)},"${bytes}",${list(deleted)}`;
 }
 
-/** Returns a text as a field of a composite value. */
+/** Returns a string as a field of a composite value. */
 function quote(text: string): string {
   return `"${text.replace(/["\\]/g, "\\$&")}"`;
 }

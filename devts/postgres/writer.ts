@@ -183,12 +183,14 @@ export class Writer {
     const items = new Map(
       keys.map(({ term }) => [term.partition, itemOf(term)]),
     );
+    // A shortcut needs none of this, and retries share it.
+    let changes: object[] | undefined;
     const { results: behind, refusalOf } = await this.#partitions.send({
       op: "write",
       items: [...items.values()],
       // A key only changes from the expected version, so a second commit does nothing.
       more: (attempt) => ({
-        changes: keys.map((one, i) => encodeChange(one, i, staged)),
+        changes: changes ??= keys.map((one, i) => encodeChange(one, i, staged)),
         turn: this.#turnOf(attempt),
         ...staged,
       }),

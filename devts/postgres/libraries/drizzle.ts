@@ -1,4 +1,4 @@
-/** The adapter of Drizzle, which has the habits of its driver. */
+/** The adapter of Drizzle, which delegates to the adapter of its driver. */
 import { type Properties, propertiesOf } from "@devts/node/internal";
 import {
   at,
