@@ -137,11 +137,7 @@ async function transfer(
   const abort = new AbortController();
   const running = work({
     signal: abort.signal,
-    onProgress: transferProgress(verb, {
-      isTerminal: process.stderr.isTTY,
-      now: () => performance.now(),
-      write: console.error,
-    }),
+    onProgress: transferProgress(verb),
   }).finally(() => showProgress(verb, 1));
   using _ = exitOnSignal(node, {
     async before() {

@@ -104,3 +104,29 @@ export function showProgress(work: string, part: number): void {
   shown = text;
   process.stderr.write(`\r\x1b[K${text}`);
 }
+
+/** The destination of progress, and its clock. */
+export interface ProgressLog {
+  readonly isTerminal: boolean;
+  now(): number;
+  write(line: string): void;
+}
+
+/** Returns a function that updates the line of a terminal, or else logs a line every `interval` ms. */
+export function progressReporter(
+  interval = 10_000,
+  log: ProgressLog = {
+    isTerminal: process.stderr.isTTY,
+    now: () => performance.now(),
+    write: console.error,
+  },
+): (work: string, part: number) => void {
+  let writtenAt = log.now();
+  return (work, part) => {
+    const done = Math.min(part, 0.99);
+    if (log.isTerminal) return showProgress(work, done);
+    if (log.now() - writtenAt < interval) return;
+    writtenAt = log.now();
+    log.write(`${work}: ${Math.floor(done * 100)} %`);
+  };
+}

@@ -11,10 +11,13 @@ import {
 import { namesIn } from "./arguments.ts";
 import type { Session, SessionCommand } from "./cluster_session.ts";
 import { adminCommand } from "./objects.ts";
-import { printJson, printTable, report, showProgress } from "./output.ts";
-
-/** Interval between two lines of progress in a log, in ms. */
-const INTERVAL = 10_000;
+import {
+  printJson,
+  printTable,
+  progressReporter,
+  report,
+  showProgress,
+} from "./output.ts";
 
 /** The commands for stored features. */
 export const FEATURE_COMMANDS: readonly SessionCommand[] = [
@@ -44,7 +47,7 @@ async function list({ isJson }: Session, client: AdminClient): Promise<void> {
 
 async function remove(session: Session, client: AdminClient): Promise<void> {
   const { args, text, flag } = session;
-  const { clock, cluster } = client.scope;
+  const { cluster } = client.scope;
   const { features, run } = await new InventoryClient(client)
     .prepare(
       args,
@@ -53,8 +56,9 @@ async function remove(session: Session, client: AdminClient): Promise<void> {
     )
     .finally(() => showProgress("", 1));
   const deleted = features.map(({ name }) => name);
+  const unknown = args.filter((name) => !deleted.includes(name));
+  if (unknown.length > 0) await checkUnknown(client, unknown, deleted);
   if (deleted.length === 0) {
-    // A repetition succeeds, as the servers may have finished the deletion by themselves.
     return report(
       session,
       { deleted },
@@ -72,15 +76,30 @@ async function remove(session: Session, client: AdminClient): Promise<void> {
     ),
   ].join("\n")));
   if (!flag("yes")) await confirm();
-  let loggedAt = clock.now();
-  await run((bytes, part) => {
-    const work = `Deleting, ${Math.floor(bytes / 1e6)} MB`;
-    showProgress(work, Math.min(part, 0.99));
-    if (process.stderr.isTTY || clock.now() - loggedAt < INTERVAL) return;
-    loggedAt = clock.now();
-    console.error(work);
-  }).finally(() => showProgress("", 1));
+  const progress = progressReporter();
+  await run((bytes, part) =>
+    progress(`Deleting, ${Math.floor(bytes / 1e6)} MB`, part)
+  ).finally(() => showProgress("", 1));
   report(session, { deleted }, `Deleted ${deleted.map(quoted).join(", ")}`);
+}
+
+/**
+ * Rejects if a name without data may be a typo. If no other feature is unused, none can be meant. So a retry
+ * succeeds after the servers have finished the deletion by themselves.
+ */
+async function checkUnknown(
+  client: AdminClient,
+  unknown: readonly string[],
+  found: readonly string[],
+): Promise<void> {
+  const others = (await new InventoryClient(client).list())
+    .filter(({ name, state }) => state === "unused" && !found.includes(name));
+  if (others.length === 0) return;
+  throw new Error(
+    `nothing is stored as ${
+      unknown.map(quoted).join(", ")
+    }, so nothing was deleted. Check the name with "devts features list", or leave it out if you have already deleted it`,
+  );
 }
 
 /** Rejects unless a person at the terminal agrees. */

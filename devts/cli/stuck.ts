@@ -16,12 +16,14 @@ export const STUCK_COMMANDS: readonly SessionCommand[] = [
     isReadOnly: true,
     about: "lists the published items and durable calls that do not arrive",
   }, list),
-  adminCommand({
-    ...commandOf("stuck retry"),
-  }, (session, client) => unstick(session, client, false)),
-  adminCommand({
-    ...commandOf("stuck discard"),
-  }, (session, client) => unstick(session, client, true)),
+  adminCommand(
+    commandOf("stuck retry"),
+    (session, client) => unstick(session, client, false),
+  ),
+  adminCommand(
+    commandOf("stuck discard"),
+    (session, client) => unstick(session, client, true),
+  ),
 ];
 
 async function list({ isJson }: Session, client: AdminClient): Promise<void> {

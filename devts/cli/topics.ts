@@ -35,7 +35,7 @@ const UNITS: Readonly<Record<string, number>> = {
   d: 86_400_000,
 };
 const NO_TOPIC =
-  "No node reports a topic: check that the application uses topic(), and that this node is no guest";
+  "No node reports a topic: check that the application mounts or uses one, and that this node is no guest";
 
 type TopicTarget = Target<CommandEvents, "topic">;
 
