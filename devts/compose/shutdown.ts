@@ -79,6 +79,13 @@ let status = 0;
  * With several nodes, the process exits after the last one. If the application fails meanwhile, the
  * error is printed, and the status is 1.
  *
+ * The last server that owns objects also waits for `callOnly` nodes that are draining. A server of a frozen
+ * cluster does not wait for the end of the freeze, so work whose result it cannot store may run again.
+ *
+ * Open streams differ by runtime. `node:http` cuts event streams, and in Bun it accepts connections until all
+ * answers are written. `Deno.serve` accepts requests until the node has drained if it has open WebSockets. While
+ * one of its responses is an open stream, others can be cut off at the exit.
+ *
  * Further signals within 1 s have no effect, because a terminal and a task runner may both
  * send one. After that, another signal ends the process at once.
  *
