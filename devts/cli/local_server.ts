@@ -2,6 +2,7 @@
 import { commandId, NO_CLUSTER, reasonOf } from "@devts/node/internal";
 import { v1 } from "@devts/protocol/v1";
 import { tcp } from "@devts/transport/tcp";
+import { tooOld } from "../compose/runtime.ts";
 
 /** The address at which `node.start()` listens by default. */
 export const DEFAULT_ADDRESS = "tcp://127.0.0.1:7946";
@@ -35,6 +36,7 @@ export async function clusterAt(
         signal.aborted ? "it does not answer" : why
       }`,
     );
+  if (!("withResolvers" in Promise)) throw failure(tooOld());
   const connection = await tcp().connect(address, { signal }).catch((error) => {
     throw failure(reasonOf(error).replace(/^Cannot connect to "[^"]*": /, ""));
   });
