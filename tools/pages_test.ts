@@ -1,7 +1,7 @@
 /** Checks the links of all pages, and that the reference is complete. */
 import { assert, assertEquals } from "@std/assert";
 import { z } from "zod";
-import { filesUnder, ROOT } from "./members.ts";
+import { filesUnder, readMember, ROOT } from "./members.ts";
 
 /** Folders whose README describes their files. */
 const GUIDED: readonly string[] = ["node/", "routing/"];
@@ -108,6 +108,7 @@ Deno.test("the README of a package names existing files", async () => {
 /** The part of the output of `deno doc --json` that these tests read. */
 const Member = z.object({
   name: z.string(),
+  kind: z.string().optional(),
   jsDoc: z.object({
     tags: z.array(z.object({ kind: z.string(), value: z.string().optional() }))
       .default([]),
@@ -118,7 +119,7 @@ const Declaration = Member.omit({ name: true }).extend({
   def: z.object({
     properties: z.array(Member).default([]),
     methods: z.array(Member).default([]),
-    tsType: z.object({ value: z.unknown() }).optional(),
+    tsType: z.object({ value: z.unknown() }).nullish(),
   }),
 });
 const Api = z.object({
@@ -149,10 +150,13 @@ function defaultOf({ jsDoc }: z.infer<typeof Member>): string {
   return digits.replaceAll("_", ",");
 }
 
-/** Reads the documentation of the main entry. */
-async function readApi(): Promise<z.infer<typeof Api>> {
+/** Reads the documentation of some entries, by default the main one. */
+async function readApi(
+  files: readonly string[] = ["mod.ts"],
+): Promise<z.infer<typeof Api>> {
   const { stdout } = await new Deno.Command(Deno.execPath(), {
-    args: ["doc", "--json", new URL("mod.ts", ROOT).href],
+    args: ["doc", "--quiet", "--json", ...files],
+    cwd: ROOT,
     stderr: "inherit",
   }).output();
   return Api.parse(JSON.parse(new TextDecoder().decode(stdout)));
@@ -208,6 +212,34 @@ Deno.test("the documentation of the main entry groups all of its names", async (
     .filter(({ name }) => !overview.includes(`\`${name}\``));
   const names = missing.map(({ name }) => name);
   assertEquals(names, [], "Add these names to the first comment of mod.ts");
+});
+
+/** Types whose methods applications call. They implement or pass on the others. */
+const CALLED =
+  /^(?:Node|Scope|Stream|ClusterKeyring|Define\w*|\w+Definition|(?:Log)?Objects(?:Handle)?|KeyedObject|(?:Row)?Store|Log|Labelled|Jobs|JobContext|Topic(?:View)?|Consumer|Workflow|Step|RunSearch|Lock|Coordination|Replicated\w+|Presence|Sessions|RateLimit|Documents|Gateway|(?:Queue|Topic|Log|Run|Workflow)Client|TestClock)$/;
+
+Deno.test("each method that applications call has an example", async () => {
+  const { exports } = await readMember(ROOT);
+  const { nodes } = await readApi([...exports.values()]);
+  const methods = Object.values(nodes).flatMap(({ symbols }) => symbols)
+    .filter(({ name }) => CALLED.test(name))
+    .flatMap(({ name, declarations }) =>
+      declarations.flatMap(({ def }) => def.methods)
+        .filter((one) =>
+          isCurrent(one) && one.kind === "method" && !one.name.startsWith("[")
+        )
+        .map(({ name: method, jsDoc }) => ({
+          name: `${name}.${method}`,
+          tags: jsDoc?.tags ?? [],
+        }))
+    );
+  const all = new Set(methods.map(({ name }) => name));
+  assert(all.size > 200, `${all.size} methods were found`);
+  // One example is enough for all overloads.
+  for (const { name, tags } of methods) {
+    if (tags.some(({ kind }) => kind === "example")) all.delete(name);
+  }
+  assertEquals([...all], []);
 });
 
 Deno.test("each example names the packages that it imports in its first lines", async () => {

@@ -66,7 +66,19 @@ export class ClusterKeyring {
     options.scope.on("do", (sealed) => this.#execute(sealed));
   }
 
-  /** Returns the keys of the secrets that this node accepts. The key in use comes first. */
+  /**
+   * Returns the keys of the secrets that this node accepts. The key in use comes first.
+   *
+   * @example
+   * ```ts ignore
+   * import { createNode } from "@devts/devts";
+   * import { createSecret } from "@devts/devts/protocol/secret";
+   *
+   * await using node = createNode({ cluster: "shop", secret: createSecret() });
+   * const keyring = node.keyring!;
+   * console.log((await keyring.keys()).length); // prints 1
+   * ```
+   */
   keys(): Promise<readonly KeyInfo[]> {
     return this.#options.ring.keys();
   }
@@ -77,6 +89,12 @@ export class ClusterKeyring {
    * @returns The id of the new key, and the result of each node.
    * @throws {TypeError} If the secret is malformed.
    * @throws {RangeError} If this node has no room for another secret.
+   *
+   * @example
+   * ```ts ignore
+   * await keyring.install(createSecret());
+   * console.log((await keyring.keys()).length); // prints 2
+   * ```
    */
   install(
     secret: Secret,
@@ -98,6 +116,12 @@ export class ClusterKeyring {
    *
    * @throws {KeyringError} If a member has not installed the secret, or does not answer.
    * @throws {RangeError} If this node has not installed it.
+   *
+   * @example
+   * ```ts ignore
+   * const { id } = await keyring.install(createSecret());
+   * await keyring.use(id);
+   * ```
    */
   use(id: string): Promise<KeyringReport> {
     return this.#options.scope.forProgram(this.#use(id));
@@ -122,6 +146,12 @@ export class ClusterKeyring {
    *
    * @throws {KeyringError} If a member still uses the secret, or does not answer.
    * @throws {RangeError} If this node still uses it.
+   *
+   * @example
+   * ```ts ignore
+   * const [_inUse, ...others] = await keyring.keys();
+   * for (const { id } of others) await keyring.remove(id);
+   * ```
    */
   remove(id: string): Promise<KeyringReport> {
     return this.#options.scope.forProgram(this.#remove(id));

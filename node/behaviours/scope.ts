@@ -126,7 +126,14 @@ export interface Scope<E extends object = AnyEvents> {
   readonly codec: Codec;
   /** Writes log lines that name the node and the behaviour. */
   readonly logger: Logger;
-  /** Creates a behaviour inside this one, as {@linkcode Node.use} does. It ends with this one. */
+  /**
+   * Creates a behaviour inside this one, as {@linkcode Node.use} does. It ends with this one.
+   *
+   * @example
+   * ```ts ignore
+   * node.use("blog", (scope) => ({ visits: scope.use("visits", visits) }));
+   * ```
+   */
   use<T, F extends object = AnyEvents>(
     name: string,
     behaviour: Behaviour<T, F>,
@@ -144,6 +151,14 @@ export interface Scope<E extends object = AnyEvents> {
    *
    * With `isFirst`, the cleanup also runs before any behaviour of the node ends, so that handlers
    * and other behaviours still work. All others wait for it.
+   *
+   * @example
+   * ```ts ignore
+   * node.use("ticker", (scope) => {
+   *   const timer = setInterval(() => scope.emit("tick"), 1_000);
+   *   scope.defer(() => clearInterval(timer));
+   * });
+   * ```
    */
   defer(
     cleanup: () => unknown,
@@ -153,21 +168,49 @@ export interface Scope<E extends object = AnyEvents> {
    * Returns the promise of a call that the program makes. If it rejects, the stack of the error begins
    * at the line of the call. If the program does not await it, that is a warning, and the process goes
    * on.
+   *
+   * @example
+   * ```ts ignore
+   * node.use("prices", (scope) => ({
+   *   ask: (server: string) => scope.forProgram(scope.request(server, "price")),
+   * }));
+   * ```
    */
   forProgram<T>(promise: Promise<T>): Promise<T>;
   /**
    * Returns the promise of a call that the program makes for its result alone. If it does not await the
    * promise within 1 s, that is a warning: as a condition, a promise is always true.
+   *
+   * @example
+   * ```ts ignore
+   * node.use("doors", (scope) => ({
+   *   isOpen: (server: string) => scope.needsAwait(scope.request(server, "isOpen")),
+   * }));
+   * ```
    */
   needsAwait<T>(promise: Promise<T>): Promise<T>;
   /**
    * Lets {@linkcode Scope.drain} and {@linkcode Node.drain} wait for work that is none of their own
    * requests, handlers, deliveries and streams. Returns its promise.
+   *
+   * @example
+   * ```ts ignore
+   * node.use("webhooks", (scope) => ({
+   *   call: (url: string) => scope.hold(fetch(url, { method: "POST" })),
+   * }));
+   * ```
    */
   hold<T>(work: Promise<T>): Promise<T>;
   /**
    * Reports an error outside any call: logs it, and fires the system event `error`. Both have the
    * message and the reason.
+   *
+   * @example
+   * ```ts ignore
+   * node.use("cache", (scope) => {
+   *   scope.deliver("clear").catch((error) => scope.fault(error, "cannot clear the caches"));
+   * });
+   * ```
    */
   fault(error: unknown, message: string): void;
   /**
@@ -179,11 +222,23 @@ export interface Scope<E extends object = AnyEvents> {
    * @returns Resolves to true once it is closed. Resolves to false if work was left at the
    * timeout or a cleanup failed.
    * @throws {RangeError} If the timeout is out of its range.
+   *
+   * @example
+   * ```ts ignore
+   * const search = node.use("search", (scope) => ({ stop: () => scope.drain() }));
+   * console.log(await search.stop()); // prints true
+   * ```
    */
   drain(options?: DrainOptions): Promise<boolean>;
   /**
    * Ends the behaviour: removes its handlers, then runs its cleanups. Further calls have no
    * effect.
+   *
+   * @example
+   * ```ts ignore
+   * const preview = node.use("preview", (scope) => ({ close: () => scope.close() }));
+   * await preview.close();
+   * ```
    */
   close(): Promise<void>;
 }

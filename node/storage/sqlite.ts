@@ -49,6 +49,19 @@ export interface SqliteStorage extends Storage {
    *
    * @returns Rejects with a {@linkcode StorageError} if the file at `path` is open
    * (`"busy"`), if no state uses this storage, or if writing fails.
+   *
+   * @example
+   * ```ts ignore
+   * import { createNode } from "@devts/devts";
+   * import { map } from "@devts/devts/state";
+   * import { sqlite } from "@devts/devts/storage/sqlite";
+   *
+   * const storage = sqlite("shop.db");
+   * await using node = createNode({ cluster: "shop" });
+   * node.use("cart", map<number>({ storage }));
+   * await node.start();
+   * await storage.backup("copy.db");
+   * ```
    */
   backup(path: string): Promise<void>;
 }
