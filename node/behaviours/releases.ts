@@ -28,8 +28,8 @@ export function isAtLeast(version: string, least: Release): boolean {
 }
 
 /**
- * Returns true if a node is known to run a release, or a later one. It returns false until the announcement of that node
- * has arrived, and for nodes before 0.7.0, which announce no release.
+ * Returns true if a node, also this one, is known to run a release or a later one. It returns false until the
+ * announcement of another node has arrived, and for nodes before 0.7.0, which announce no release.
  */
 export function runsAtLeast(
   scope: Pick<Scope, "id">,

@@ -51,7 +51,10 @@ export interface ScopeInternals {
 /** The key under which a scope of a node has its internals. */
 export const INTERNALS: unique symbol = Symbol("internals");
 
-/** Returns the internals of a scope. A scope that no node has made, as in a test, gets inert ones. */
+/**
+ * Returns the internals of a scope, and marks its events as those of devts. A scope that no node has made, as in a test,
+ * gets inert internals.
+ */
 export function internalsOf(scope: object): ScopeInternals {
   return hasInternals(scope) ? scope[INTERNALS] : inertInternals();
 }

@@ -56,7 +56,7 @@ interface UnusedEvents {
 }
 
 /** The unused features of a cluster, as its servers have last found them. It reads no storage. */
-export class UnusedFeatures {
+class UnusedFeatures {
   readonly scope: Scope<UnusedEvents>;
   /** Returns those in the storages of this node. */
   own: () => readonly FeatureSize[] = () => [];

@@ -66,7 +66,7 @@ export function copyCheckOf(scope: object): CopyCheck | null {
 }
 
 /** The revision of this server's storage, and those of the others. */
-export class CopyCheck {
+class CopyCheck {
   readonly #scope: Scope<CopyEvents>;
   readonly #opening: Promise<void>;
   readonly #others = new Map<string, Omit<Report, "opened">>();

@@ -34,7 +34,7 @@ export function databaseStorage(
       Promise.reject(
         new StorageError(
           "io",
-          `Cannot store "${identity.name}" in ${name}(): each node needs a storage of its own for replicated state and votes. Use sqlite(), or keep the data in objects()`,
+          `Cannot store "${identity.name}" in ${name}(): each node needs a storage of its own for replicated state and votes. Use sqlite(), or keep the data in objects`,
         ),
       ),
   };

@@ -116,7 +116,7 @@ export async function readDetails(
   const { scope } = client;
   // Delete in 0.8.0: owners of 0.6.0 do not know the task.
   const isKnown = feature.servers.every((id) =>
-    id === scope.id || runsAtLeast(scope, id, "0.7.0")
+    runsAtLeast(scope, id, "0.7.0")
   );
   if (!isKnown || feature.partitions === 0) return null;
   const partition = partitionOf(key, feature.partitions);

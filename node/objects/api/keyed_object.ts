@@ -144,7 +144,7 @@ export abstract class KeyedObject<E = unknown> extends Publishing {
     super();
     if (creating === null) {
       const error = new TypeError(
-        `Cannot create a ${new.target.name} with "new": get it from objects(${new.target.name}, …), by its key`,
+        `Cannot create a ${new.target.name} with "new": get it from objects(${new.target.name}, …), by its key, or from its mounted definition`,
       );
       Error.captureStackTrace?.(error, new.target);
       throw error;
@@ -220,7 +220,7 @@ export abstract class KeyedObject<E = unknown> extends Publishing {
   /**
    * Runs `work` after all earlier calls of this method have ended, for changes with an `await` in
    * between. Do not await it inside `work`: each would wait for the other. The inner one rejects after the
-   * `timeout` of `objects()`, unless a callback of other code calls it, such as of a connection pool.
+   * `timeout` of the objects, unless a callback of other code calls it, such as of a connection pool.
    * Then it hangs until a restart.
    *
    * @example

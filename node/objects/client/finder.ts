@@ -1,7 +1,6 @@
 /** Finds keys by their labels, in the same way on each storage. */
 import { pause } from "@devts/routing/clock";
 import { warnOfSlowSearch } from "../labels/label_warnings.ts";
-import { propertiesOf } from "../../common/properties.ts";
 import { Sleep } from "../../common/sleep.ts";
 import { describeFreeze } from "../placement/freeze.ts";
 import {
@@ -96,6 +95,11 @@ interface Search {
   readonly peek?: Peek | undefined;
   /** `true` once it reads an index that is not complete. */
   isPartial: boolean;
+}
+
+/** The result of one step of a search. */
+interface StepResult<T> extends Pick<LabelMatches, "tableVersion"> {
+  readonly value: T;
 }
 
 /** The result of all steps of a search. */
@@ -196,14 +200,12 @@ export class Finder implements Labelled {
     const limit = this.#limitOf(options);
     const search = this.#begin(ALL_LABELS, options);
     const names = isLabelValue(value)
-      ? await this.#step(
-        search,
-        () =>
-          this.#context.labelIndex.namesOf(
-            termValues([value]),
-            search.isPartial,
-          ),
-      )
+      ? await this.#step(search, async () => ({
+        value: await this.#context.labelIndex.namesOf(
+          termValues([value]),
+          search.isPartial,
+        ),
+      }))
       : [];
     if (names.length > MAX_NAMES) {
       throw new RangeError(
@@ -234,7 +236,7 @@ export class Finder implements Labelled {
     if (!isKey(key)) return null;
     const row = await this.#step(
       this.#begin([], { partial: true }),
-      () => this.#context.labelRows.read(key),
+      async () => ({ value: await this.#context.labelRows.read(key) }),
     );
     return row && this.#found({ key, row });
   }
@@ -311,18 +313,14 @@ export class Finder implements Labelled {
           ? Math.min(hasRows ? stride : left, MAX_COUNTED)
           : Math.min(stride, MAX_INTERSECTED);
         const rows = hasRows ? Math.min(stride, MAX_PAGE + 1) : 0;
-        const matches = await this.#context.labelIndex.read(
-          {
-            terms,
-            after,
-            size,
-            rows,
-            probes,
-          },
-          search.isPartial,
-          search.peek,
-        );
-        return { ...matches, skipped: isSingle ? 0 : size - matches.count };
+        const { tableVersion, ...matches } = await this.#context.labelIndex
+          .read(
+            { terms, after, size, rows, probes },
+            search.isPartial,
+            search.peek,
+          );
+        const skipped = isSingle ? 0 : size - matches.count;
+        return { value: { ...matches, skipped }, tableVersion };
       });
       if (hasRows) entries.push(...page.entries);
       count += page.count;
@@ -375,7 +373,7 @@ export class Finder implements Labelled {
   /** Retries a read until it is known to be complete, or the search accepts that it is not. */
   async #step<T>(
     search: Search,
-    read: (table: ObjectTable) => Promise<T>,
+    read: (table: ObjectTable) => Promise<StepResult<T>>,
   ): Promise<T> {
     const { clock, signal } = this.#context.scope;
     for (let why = "it has too many matches; pass `max`";;) {
@@ -445,26 +443,26 @@ export class Finder implements Labelled {
   }
 
   /** Reads the table, unless a step has shown that its register is unchanged. */
-  async #tableAt(version: unknown): Promise<ObjectTable | null> {
+  async #tableAt(version: number | undefined): Promise<ObjectTable | null> {
     if (this.#known && this.#known.version === version) {
       return this.#known.table;
     }
     const table = await this.#context.table.read();
-    if (table && typeof version === "number") this.#known = { version, table };
+    if (table && version !== undefined) this.#known = { version, table };
     return table;
   }
 
   /** Resolves to `null` if the marks or the replicas have changed since the table that this node knew. */
   async #attempt<T>(
     search: Search,
-    read: (table: ObjectTable) => Promise<T>,
-  ): Promise<{ readonly value: T } | null> {
+    read: (table: ObjectTable) => Promise<StepResult<T>>,
+  ): Promise<StepResult<T> | null> {
     const { labels: { mark }, relabeller, table } = this.#context;
     const before = table.current?.partitions.length
       ? table.current
       : await table.read();
     if (!before?.partitions.length) throw new Error(NO_SERVER);
-    if (search.isPartial) return { value: await read(before) };
+    if (search.isPartial) return await read(before);
     const missing = uncovered(before, mark, search.names);
     if (missing === 0 && relabeller?.isChecking) {
       throw new Error("this server is checking the stored labels");
@@ -472,10 +470,9 @@ export class Finder implements Labelled {
     const [result] = await Promise.allSettled(
       missing === 0 ? [read(before)] : [],
     );
-    const { tableVersion } = propertiesOf(
-      result?.status === "fulfilled" && result.value,
+    const after = await this.#tableAt(
+      result?.status === "fulfilled" ? result.value.tableVersion : undefined,
     );
-    const after = await this.#tableAt(tableVersion);
     if (result?.status === "rejected") throw result.reason;
     if (!after) throw new Error("its database or its voters do not answer");
     if (after.number < before.number && after.id === before.id) {
@@ -489,7 +486,7 @@ export class Finder implements Labelled {
       throw new SearchError("incomplete", whyIncomplete(after, missing));
     }
     if (uncovered(after, mark, ALL_LABELS) === 0) this.#incompleteSince = null;
-    return result;
+    return result.value;
   }
 }
 

@@ -132,7 +132,7 @@ export class Relabeller {
     });
   }
 
-  /** Does the same before this host accepts a handoff. Resolves to false if that fails. */
+  /** Weakens the mark of a partition before this host accepts its handoff. Resolves to false if that fails. */
   mayAccept(partition: number): true | Promise<boolean> {
     const { table } = this.#context;
     const mark = markAt(table.current, partition);
@@ -140,7 +140,7 @@ export class Relabeller {
       table.change((current) => current && { ...current });
   }
 
-  /** Returns what the objects of a partition need. */
+  /** Returns the rules and the callbacks with which the objects of a partition derive their labels. */
   labellingOf(partition: number): Labelling {
     const { labels, counters, scope } = this.#context;
     return {
@@ -335,7 +335,7 @@ export class Relabeller {
     }
   }
 
-  /** Writes to the table what this host has found out. */
+  /** Writes the finished scans, the outdated labels and the names of labels to the table. */
   async #record(): Promise<void> {
     const { table } = this.#context;
     const outdated = [...this.#outdated];

@@ -43,7 +43,7 @@ function versionsOf(mark: string): Map<string, string> {
 }
 
 /** Returns the names that have different versions in two marks. */
-export function differences(a: string, b: string): string[] {
+function differences(a: string, b: string): string[] {
   if (a === b) return [];
   const [left, right] = [versionsOf(a), versionsOf(b)];
   return [...new Set([...left.keys(), ...right.keys()])]

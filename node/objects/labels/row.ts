@@ -15,7 +15,7 @@ import type { LabelValue } from "./types.ts";
 /** Maximum number of labels of a key, and of a search. */
 export const MAX_LABELS = 16;
 /** Maximum length of a value, in characters. */
-export const MAX_VALUE = 256;
+const MAX_VALUE = 256;
 /** The latest `$time`, in ms since 1970. */
 export const MAX_TIME: number = 2 ** 48 - 1;
 /** Number of characters with which a position states its time. */

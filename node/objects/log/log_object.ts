@@ -51,6 +51,6 @@ function logOf(
   const { log } = contextOf(object);
   if (log) return log;
   throw new TypeError(
-    `Cannot use the log of a ${object.constructor.name}: get it from objects(), by its key`,
+    `Cannot use the log of a ${object.constructor.name}: get the object by its key, with get()`,
   );
 }

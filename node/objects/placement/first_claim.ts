@@ -16,7 +16,7 @@ export class FirstClaim {
   readonly #context: PlacementContext;
   readonly #self: string;
   readonly #connection: DatabaseConnection;
-  /** The number of the table, and when the patience with it ends, in ms. */
+  /** The number of the table, and the time at which this host stops waiting for others, in ms. */
   #number = 0;
   #until = 0;
 

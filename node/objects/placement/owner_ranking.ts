@@ -56,9 +56,7 @@ export class OwnerRanking {
     const servers = current.hosts.filter(serves).map(nodeOf).sort();
     const candidates = this.#byHash(0, entry).filter(serves).map(nodeOf);
     // Delete in 0.8.0: a server of 0.6.0 ranks by the hash, and would hand the feature back.
-    const isAgreed = servers.every((id) =>
-      id === scope.id || runsAtLeast(scope, id, "0.7.0")
-    );
+    const isAgreed = servers.every((id) => runsAtLeast(scope, id, "0.7.0"));
     this.#balance.update(
       scope.name,
       isAgreed ? { owner: nodeOf(entry.owner), servers, candidates } : null,

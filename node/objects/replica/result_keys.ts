@@ -45,7 +45,7 @@ export class ResultKeys {
     while (!reader.done) this.#unlisted.add(reader.u16());
   }
 
-  /** Adds what the changed rows of a key need to their commit. `prefix` begins its stored rows. */
+  /** Lists a key in the commit that stores a result, and checks it again after one that deletes a result. `prefix` begins its stored rows. */
   follow(
     id: string,
     prefix: string,

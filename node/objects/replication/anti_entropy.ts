@@ -17,7 +17,13 @@ import {
   NO_VERSION,
   type Version,
 } from "../wire/object_versions.ts";
-import { comparable, type Head, isOk, type KeyPage } from "../wire/replica.ts";
+import {
+  comparable,
+  type Head,
+  isDeletion,
+  isOk,
+  type KeyPage,
+} from "../wire/replica.ts";
 import {
   type KeyReplication,
   type KeyReplicationContext,
@@ -227,7 +233,7 @@ export class AntiEntropy {
         hasAll = false;
       }
       // A deleted key is loaded, so that its eviction removes it.
-      const isDeleted = newest.size === 0 && newest.alarm === 0;
+      const isDeleted = isDeletion(newest);
       const isRemoved = compareVersions(newest.version, NO_VERSION) === 0;
       if (reached.length === 0 && (!isDeleted || isRemoved)) return;
       const isCopied = !isDeleted &&

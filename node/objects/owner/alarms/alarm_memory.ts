@@ -8,6 +8,7 @@
  * Keys that only rest in memory share a further budget, and the oldest are evicted early. Those that expect calls would
  * be loaded again at once, so they have a larger one while the heap has room.
  */
+import { setBounded } from "../../../common/bounded.ts";
 
 /** Length up to which a key does not count, in bytes. */
 export const SMALL_KEY = 16_384;
@@ -89,7 +90,7 @@ export class AlarmMemory {
   awaited(key: string, depth: number): void {
     if (depth <= (this.#depths.get(key) ?? 0)) return;
     const { waiting } = this.#levelOf(key);
-    this.#depths.set(key, depth);
+    setBounded(this.#depths, key, depth, MAX_DEPTHS);
     const level = this.#levelOf(key);
     for (const waiter of waiting) {
       if (waiter.key === key && waiting.delete(waiter)) {
@@ -97,9 +98,6 @@ export class AlarmMemory {
       }
     }
     if (level.waiting.size > 0) this.#admit(level);
-    if (this.#depths.size <= MAX_DEPTHS) return;
-    const [oldest = key] = this.#depths.keys();
-    this.finished(oldest);
   }
 
   /** Notes that nobody awaits a key any more. */
