@@ -14,6 +14,8 @@
  * all of its own.
  */
 import type { Scope } from "../behaviours/scope.ts";
+import { callBack } from "../common/callbacks.ts";
+import { describeThrown } from "../errors.ts";
 import type { EffectCommit } from "./effects.ts";
 import { Lane, type Receipt } from "./receipts.ts";
 
@@ -191,7 +193,7 @@ export class Instance {
   }
 
   async #attach(): Promise<void> {
-    const { clock, wallClock } = this.#context;
+    const { clock, logger, wallClock } = this.#context;
     const known = this.number;
     this.#isAttaching = true;
     let attached: Attached;
@@ -225,7 +227,14 @@ export class Instance {
     }
     if (lost > known) this.lossAt = clock.now() - lossAge;
     this.#report(attached, known > 0, hasLost);
-    for (const changed of [...this.#followers]) changed(hasLost);
+    const failed = (error: unknown): unknown =>
+      logger.error(
+        `a feature has failed to handle a restart, failover or restore of ${this.#database.title}; restart this server: ${
+          describeThrown(error)
+        }`,
+      );
+    // A follower that missed a loss would keep its locks and keys.
+    for (const one of [...this.#followers]) callBack(one, [hasLost], failed);
   }
 
   #report(

@@ -1,5 +1,5 @@
 /** Statements that are on their way while the instance changes. */
-import { assertEquals, assertRejects } from "@std/assert";
+import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { VirtualClock } from "@devts/routing/testing";
 import { Log } from "../tests/_support.ts";
 import { Contents, RefusalError } from "./_contents.ts";
@@ -8,9 +8,10 @@ import { Instance } from "./instance.ts";
 /** A node, and the database that it reaches. */
 function connect() {
   const database = { contents: new Contents(new Set()) };
+  const log = new Log();
   const instance = new Instance({
     clock: new VirtualClock(),
-    logger: new Log(),
+    logger: log,
     random: () => 0.5,
     wallClock: () => 1,
   }, {
@@ -24,7 +25,7 @@ function connect() {
       database.contents.check(stamp);
       await answer?.();
     });
-  return { database, instance, commit };
+  return { database, instance, commit, log };
 }
 
 Deno.test("a statement that a restarted database refuses is sent again", async () => {
@@ -44,6 +45,24 @@ Deno.test("a statement from before a loss is not sent again", async () => {
   await assertRejects(() => commit(), Error, "it has lost commits");
   await commit();
   assertEquals([instance.changes, instance.losses], [1, 1]);
+});
+
+Deno.test("a follower that throws does not hide a loss from the others", async () => {
+  const { database, instance, commit, log } = connect();
+  await commit();
+  const replica = database.contents.copy();
+  await commit();
+  const { signal } = new AbortController();
+  const losses: boolean[] = [];
+  instance.follow(() => {
+    throw new Error("broken");
+  }, signal);
+  instance.follow((hasLost) => losses.push(hasLost), signal);
+  database.contents = replica;
+  await assertRejects(() => commit());
+  await commit();
+  assertEquals(losses, [true]);
+  assertStringIncludes(log.of("error").join(), "broken");
 });
 
 Deno.test("an answer of the last instance does not count once the receipts were checked", async () => {

@@ -10,7 +10,7 @@ import { importMutant } from "../../coordination/tests/_mutant.ts";
 import { MemoryDatabase } from "../../database/_memory.ts";
 import type { DatabaseBackend } from "../../database/backend.ts";
 import { databaseStorage } from "../../database/connection.ts";
-import { pass, passFor, passUntil } from "../../tests/_support.ts";
+import { type Log, pass, passFor, passUntil } from "../../tests/_support.ts";
 import { virtualWorld, type World } from "../../tests/_world.ts";
 import { KeyedObject, type Objects } from "../mod.ts";
 import { internalObjects } from "../objects.ts";
@@ -28,6 +28,8 @@ class Servers {
   alarmReads = 0;
   /** The instance of the database, as the last server knows it. */
   instance: DatabaseBackend["instance"] | undefined;
+  /** The log of the last server. */
+  log: Log | undefined;
   readonly #world: World;
   readonly database: MemoryDatabase;
   readonly #parts: typeof PARTS;
@@ -60,10 +62,11 @@ class Servers {
       });
       return backend;
     }, isCallOnly);
-    const { node } = this.#world.add(id, {
+    const { node, log } = this.#world.add(id, {
       storage,
       wallClock: () => this.#world.clock.now(),
     });
+    this.log = log;
     await passFor(this.#world.clock, node.start({ listen: `memory://${id}` }));
     const wallClock = (): number => this.#world.clock.now();
     const fire = (): void => void this.fired++;
@@ -193,5 +196,9 @@ rule(
     servers.database.contents = earlier;
     await pass(clock, 3_000);
     assertEquals(isTold, true);
+    assertEquals(
+      servers.log?.of("error").filter((line) => line.includes("has failed to")),
+      [],
+    );
   },
 );
