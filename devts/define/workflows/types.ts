@@ -286,6 +286,6 @@ export interface DefineWorkflow<Env> {
   workflow<I = void, R = void, M = NoMessages, L extends RunLabels = NoLabels>(
     name: string,
     run: (step: DefinedStep<Env, M>, input: I) => R | PromiseLike<R>,
-    options?: WorkflowOptions & RunLabelOptions<NoInfer<I>, L>,
+    options?: WorkflowOptions & RunLabelOptions<I, L>,
   ): WorkflowDefinition<I, Stored<R>, M, Env, L>;
 }
