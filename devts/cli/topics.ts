@@ -204,6 +204,10 @@ async function seek(session: Session): Promise<void> {
     { consumer, before, position },
     `Moved ${quoted(consumer)} from position ${before} to ${position}.`,
   );
+  if (position >= before) return;
+  console.error(
+    "Its handler gets these messages again, and so does its `once`. If that writes a table, rebuild it: call seek(0, { transaction }), and empty the table in that transaction",
+  );
 }
 
 async function failed(session: Session): Promise<void> {

@@ -68,6 +68,11 @@ Deno.test("`topics` shows lag and dead letters, and repairs a consumer", async (
   ]);
   assertEquals(JSON.parse(retried.out), { consumer: "billing", retried: 1 });
   assertEquals(moved.out, 'Moved "audit" from position 0 to 3.\n');
+  assertEquals(moved.errors, "");
+  assertStringIncludes(
+    (await cli("seek", "orders", "audit", "1")).errors,
+    "so does its `once`",
+  );
   await eventually(() => billed.includes("gold"));
   await cli("remove", "orders", "audit");
   assertEquals((await orders.stats()).consumers.length, 1);
