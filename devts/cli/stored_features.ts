@@ -40,7 +40,15 @@ async function list({ isJson }: Session, client: AdminClient): Promise<void> {
   const all = await new InventoryClient(client)
     .list((part) => showProgress("Measuring", part))
     .finally(() => showProgress("", 1));
-  const heads = ["name", "kind", "state", "keys", "bytes", "waiting"] as const;
+  const heads = [
+    "name",
+    "kind",
+    "state",
+    "keys",
+    "bytes",
+    "waiting",
+    "failed",
+  ] as const;
   if (isJson) return printJson(all.map(({ isEstimate: _, ...exact }) => exact));
   printTable(heads, all.map((one) => heads.map((head) => String(one[head]))));
 }

@@ -35,6 +35,8 @@ export interface FeatureSize {
   readonly bytes: number;
   /** Number of alarms, waiting jobs, unhandled messages or open runs. */
   readonly waiting: number;
+  /** Number of failed jobs, dead letters or failed runs. */
+  readonly failed: number;
   /** `true` if the numbers come from a part of the data. */
   readonly isEstimate: boolean;
 }
@@ -48,6 +50,7 @@ export const isFeatureSize: (value: unknown) => value is FeatureSize = shape<
   keys: isCount,
   bytes: isCount,
   waiting: isCount,
+  failed: isCount,
   isEstimate: isBoolean,
 });
 
@@ -97,7 +100,7 @@ export function unusedFeaturesOf(scope: object): UnusedFeatures {
 
 /** Returns a phrase such as `1 key, 2 kB, 7 waiting jobs`. */
 export function describeSize(
-  { kind, keys, bytes, waiting, isEstimate }: FeatureSize,
+  { kind, keys, bytes, waiting, failed, isEstimate }: FeatureSize,
 ): string {
   const count = (n: number, noun: string): string =>
     `${n} ${noun}${n === 1 ? "" : "s"}`;
@@ -107,6 +110,7 @@ export function describeSize(
       ? `${Math.ceil(bytes / 1e3)} kB`
       : `${Math.round(bytes / 1e6)} MB`,
     ...kind === "state" ? [] : [count(waiting, WORK[kind])],
+    ...failed > 0 ? [`${failed} failed`] : [],
   ];
   return (isEstimate ? "estimated: " : "") + parts.join(", ");
 }

@@ -2,6 +2,7 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import pg from "pg";
 import { createNode } from "@devts/devts";
+import { define, mount, PermanentError } from "@devts/devts/define";
 import { postgres } from "@devts/devts/storage/postgres";
 import { sqlite } from "@devts/devts/storage/sqlite";
 import type { Node } from "@devts/node";
@@ -74,7 +75,7 @@ async function retire(storage: () => Storage): Promise<void> {
       );
     if (round === 2) {
       assertEquals((await devts(node, "delete", ...RETIRED, "--yes")).code, 0);
-      assertEquals(await list(), ["ACCOUNTS objects used 1 1"]);
+      assertEquals(await list(), ["ACCOUNTS objects used 1 1 0"]);
       assertMatch(
         (await devts(node, "delete", "mails/jobs")).out,
         /Nothing is stored/,
@@ -82,11 +83,11 @@ async function retire(storage: () => Storage): Promise<void> {
       return;
     }
     assertEquals(await list(), [
-      "ACCOUNTS objects used 0 0",
-      "accounts objects unused 2 2",
-      "clicks/topic topic unused 1 3",
-      "mails/jobs queue unused 1 1",
-      "orders/workflow workflow unused 1 1",
+      "ACCOUNTS objects used 0 0 0",
+      "accounts objects unused 2 2 0",
+      "clicks/topic topic unused 1 3 0",
+      "mails/jobs queue unused 1 1 0",
+      "orders/workflow workflow unused 1 1 0",
     ]);
     assertMatch(
       (await devts(node, "delete", "ACCOUNTS", "--yes")).errors,
@@ -274,4 +275,46 @@ Deno.test("PostgreSQL", async (t) => {
       }]);
     },
   );
+});
+
+Deno.test("a retired feature shows its failed work, and the jobs in its packs", async () => {
+  await using database = await TestDatabase.start();
+  const storage = (): Storage => postgres(database.source);
+  {
+    const fail = (): never => {
+      throw new PermanentError("down");
+    };
+    const clicks = define.topic<number>("clicks");
+    await using node = nodeOf(storage());
+    const app = mount(node, {
+      clicks,
+      counts: define.consumer("counts", () => clicks, fail),
+      mails: define.jobs("mails", (n: number) => n || fail()),
+      orders: define.workflow("orders", fail),
+    });
+    await node.start(LISTEN);
+    const many = Array.from({ length: 150 }, () => ({ data: 1 }));
+    await app.mails.addMany([...many, { data: 0 }]);
+    await app.clicks.publish(1);
+    await assertRejects(async () =>
+      await app.orders.result(await app.orders.start())
+    );
+    await assertRejects(() => app.counts.caughtUp(), Error, "dead letters");
+    await eventually(async () => {
+      const { done, failed } = await app.mails.counts();
+      return done === 150 && failed === 1;
+    });
+    await app.mails.pause();
+    await app.mails.addMany(many);
+    await app.mails.cancel(await app.mails.add(1));
+  }
+  await using node = nodeOf(storage());
+  shopOf(node).accounts();
+  await node.start(LISTEN);
+  const { out } = await devts(node, "list");
+  assertMatch(out, /clicks\/topic .* 0 +1\n/);
+  assertMatch(out, /mails\/jobs .* 150 +1\n/);
+  assertMatch(out, /orders\/workflow .* 0 +1\n/);
+  const { errors } = await devts(node, "delete", "mails/jobs", "--yes");
+  assertMatch(errors, /150 waiting jobs, 1 failed/);
 });

@@ -79,6 +79,7 @@ export class Inventory {
         keys: 0,
         bytes: 0,
         waiting: 0,
+        failed: 0,
         isEstimate: false,
       };
   }

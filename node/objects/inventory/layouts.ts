@@ -16,13 +16,17 @@ type Kind = FeatureSize["kind"];
 /** The beginnings of the names of rows, and the key of a topic that has its consumers. */
 export const ROWS = {
   job: "job/",
+  pack: "packed/",
   run: "head",
   step: "step/",
   consumer: "consumer/",
+  dead: "dead/",
   batch: "tail/",
   log: "log",
 } as const;
 export const TOPIC_HEAD = "head";
+/** The `error` that marks a failed row as a cancelled job. */
+const CANCELLED = "It was cancelled";
 
 /** Each node with objects, a coordination or replicated state handles one of these events of that feature. */
 export const EVENTS: readonly string[] = ["m", "free", "delta"];
@@ -77,6 +81,29 @@ export function isActive({ alarm }: StoredKey): boolean {
 /** Returns true for the row of a job that has not finished. */
 export function isWaiting(job: unknown): boolean {
   return propertiesOf(job).state === "waiting";
+}
+
+/** Returns true for the row of a failed job whose failure no parent has handled. */
+export function isFailedJob(job: unknown): boolean {
+  const { state, error, handled, ended } = propertiesOf(job);
+  return state === "failed" && error !== CANCELLED && handled !== ended;
+}
+
+/** Returns true for the key of a failed run whose failure no parent has handled. */
+export function isFailedRun({ alarm }: StoredKey): boolean {
+  return Math.floor(alarm / LANE) === 2;
+}
+
+/** Returns the number of unfinished jobs in the row of a pack. */
+export function waitingIn(pack: unknown): number {
+  const runs: unknown[] = Array.isArray(pack) ? pack : [];
+  return runs.reduce((sum: number, run) => {
+    // A run has two bytes of offsets for each job, and two for the end.
+    const [, isDone, , , offsets]: unknown[] = Array.isArray(run) ? run : [];
+    return isDone || !(offsets instanceof Uint8Array)
+      ? sum
+      : sum + offsets.length / 2 - 1;
+  }, 0);
 }
 
 /** Returns the address of the child that a step awaits. */

@@ -13,13 +13,18 @@ import {
   childOf,
   endOf,
   isActive,
+  isFailedJob,
+  isFailedRun,
   isWaiting,
   kindOf,
   lagOf,
   parentOf,
   ROWS,
   TOPIC_HEAD,
+  waitingIn,
 } from "./layouts.ts";
+
+const HEAD = [{ partition: 0, key: TOPIC_HEAD, size: 0, alarm: 0 }];
 
 interface DecodedRow {
   readonly key: string;
@@ -45,10 +50,10 @@ export class Scan {
     this.#kind = reader.partitions > 0 ? kindOf(name) : "state";
   }
 
-  /** Returns the size. After about `limit` keys it extrapolates, and after `limit` jobs it stops counting. */
+  /** Returns the size. After about `limit` keys it extrapolates, and after `limit` rows of jobs it stops counting. */
   async measure(limit: number): Promise<FeatureSize> {
     const kind = this.#kind;
-    let sum = { keys: 0, bytes: 0, waiting: 0 };
+    let sum = { keys: 0, bytes: 0, waiting: 0, failed: 0 };
     /** The sum of the partitions before the present one. Keys are hashed, so those are a fair sample. */
     let sample = { ...sum, partitions: 0 };
     let read = 0;
@@ -65,14 +70,18 @@ export class Scan {
         if (kind === "objects" || kind === "workflow") {
           sum.waiting += Number(isActive(one));
         }
+        if (kind === "workflow") sum.failed += Number(isFailedRun(one));
       }
       read += page.length;
-      for await (
-        const { value } of this.#rows(kind === "queue" ? page : [], ROWS.job)
-      ) {
-        sum.waiting += Number(isWaiting(value));
-        if (++read > limit) isEstimate = true;
-        if (isEstimate) break;
+      for (const prefix of kind === "queue" ? [ROWS.pack, ROWS.job] : []) {
+        for await (const { value } of this.#rows(page, prefix)) {
+          sum.waiting += prefix === ROWS.pack
+            ? waitingIn(value)
+            : Number(isWaiting(value));
+          sum.failed += Number(isFailedJob(value));
+          if (++read > limit) isEstimate = true;
+          if (isEstimate) break;
+        }
       }
     }
     if (isEstimate && sample.keys > 0) {
@@ -82,9 +91,13 @@ export class Scan {
         keys: scaled(sample.keys),
         bytes: scaled(sample.bytes),
         waiting: scaled(sample.waiting),
+        failed: scaled(sample.failed),
       };
     }
-    if (kind === "topic") sum.waiting = await this.#lag();
+    if (kind === "topic") {
+      sum.waiting = await this.#lag();
+      for await (const _ of this.#rows(HEAD, ROWS.dead)) sum.failed++;
+    }
     return { name: this.#name, kind, ...sum, isEstimate };
   }
 
@@ -129,14 +142,13 @@ export class Scan {
 
   /** Returns the number of messages that the slowest consumer has not handled. */
   async #lag(): Promise<number> {
-    const head = [{ partition: 0, key: TOPIC_HEAD, size: 0, alarm: 0 }];
     let [end, lag] = [0, 0];
     for (const prefix of [ROWS.log, ROWS.batch]) {
-      for await (const { value } of this.#rows(head, prefix)) {
+      for await (const { value } of this.#rows(HEAD, prefix)) {
         end = Math.max(end, endOf(value));
       }
     }
-    for await (const { value } of this.#rows(head, ROWS.consumer)) {
+    for await (const { value } of this.#rows(HEAD, ROWS.consumer)) {
       lag = Math.max(lag, lagOf(value, end));
     }
     return lag;
