@@ -27,6 +27,7 @@ import {
   type DefinedWorkflow,
   mount,
 } from "../mod.ts";
+import { testDefined } from "../tests/_world.ts";
 
 type Messages = { paid: number; dropped: void };
 type Step = DefinedStep<unknown, Messages>;
@@ -346,3 +347,24 @@ Deno.test("wrong options throw", async () => {
     assertThrows(() => define.workflow("flow", () => {}, options), RangeError);
   }
 });
+
+testDefined(
+  "the log warns if a sleep ends earlier than new code asks, unless a patch keeps its time",
+  async ({ start, clock, warnings }) => {
+    let isNew = false;
+    const flow = define.workflow("flow", (step, name: string) => {
+      const isLong = isNew && (name === "changed" || step.patched("longer"));
+      return step.sleep(name, isLong ? DAY : HOUR);
+    });
+    const { app } = await start({ flow });
+    for (const name of ["changed", "changed", "patched"]) {
+      await app.flow.start(name);
+    }
+    await clock.advance(1_000);
+    isNew = true;
+    await app.flow.start("new");
+    await clock.advance(2 * DAY);
+    assertEquals(warnings.length, 1);
+    assertMatch(warnings.join(), /"changed" ends earlier than the code/);
+  },
+);

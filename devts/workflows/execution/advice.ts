@@ -11,7 +11,7 @@ import type { RunRules } from "../rule_sets.ts";
 import type { WorkflowContext } from "../run/context.ts";
 import { areRacesWatched, type Interest } from "./races.ts";
 
-/** Delay of a timeout from which the log warns, in ms. */
+/** Time by which a wait must end late, or early, for the log to warn, in ms. */
 const LATE = 60_000;
 
 /** The remedy for a history that is too long. */
@@ -159,6 +159,11 @@ export class Advice {
   /** Notes a sleep that has ended, or a wait that has got no message. */
   timedOut({ name, request, row, interest }: Call, now: number): void {
     const { due = now, started = now } = row ?? {};
+    if (this.#rules.name === "safe" && "time" in request && !interest.hasLost) {
+      const { time } = request;
+      const wanted = time instanceof Date ? time.getTime() : started + time;
+      if (wanted - now > LATE) this.#warnOfEarlyEnd(name);
+    }
     const isWait = request.kind === "waitFor" && !interest.hasLost;
     if (!isWait || now - Math.max(due, started) <= LATE) return;
     const step = quoted(name);
@@ -182,6 +187,14 @@ export class Advice {
   #warnOnce(habit: string, message: string): void {
     const line = `in the run ${quoted(this.#run)}, ${message}`;
     warnOnce(this.#context.scope, habit, line);
+  }
+
+  #warnOfEarlyEnd(name: string): void {
+    const step = quoted(name);
+    this.#warnOnce(
+      `ends ${name} early`,
+      `the step ${step} ends earlier than the code now asks, as an open step keeps its first time. The same may hold for other runs. To extend their wait, add a second step. If only new runs are to wait longer, choose the time with step.patched()`,
+    );
   }
 
   #warnOfIgnoredCancel({ name }: Call): void {
