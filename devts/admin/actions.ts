@@ -91,6 +91,29 @@ export const ACTIONS = {
 
 export type ActionName = keyof typeof ACTIONS;
 
+/** What happens to a child run that is gone or cancelled. */
+export const RESTART =
+  "a retry of its parent repeats all its work, including its calls and the SQL of `once`";
+
+/** Returns the warning for the removal of a run, or "" if it needs none. */
+export function removalNote(
+  { parent, state, handling }: {
+    parent?: object;
+    state: string;
+    handling?: string;
+  },
+): string {
+  const isNeeded = parent && state === "failed" && handling !== "handled";
+  return isNeeded ? `Without this child run, ${RESTART}.` : "";
+}
+
+/** Returns the sentence on the jobs that `jobs retry-all` skips, after a space, or "" if there are none. */
+export function skippedNote({ handled }: { handled?: number }): string {
+  return handled
+    ? ` Skipped ${handled} whose failure a run has handled: that run takes no result any more.`
+    : "";
+}
+
 /** Returns the declaration of an action's command. `more` describes what only the command line offers. */
 export function commandOf(
   name: ActionName,

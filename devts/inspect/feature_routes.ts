@@ -4,7 +4,7 @@
  */
 import type { ActionName } from "../admin/actions.ts";
 import { readBody } from "./body.ts";
-import { act, logged } from "./data/actions.ts";
+import { act, checkRetry, logged } from "./data/actions.ts";
 import { job, jobs } from "./data/jobs.ts";
 import { object, objects, rows, stuck } from "./data/objects.ts";
 import { publicRun, publicRuns, run, runs } from "./data/runs.ts";
@@ -146,13 +146,16 @@ export function changeOf(
       header: "retry",
       guarded: "retry runs",
       attempted: "retry the run",
-      run: () =>
-        retry(
+      async run() {
+        if (get("check") === "true") await checkRetry(source, workflow, id);
+        await retry(
           "workflows retry",
           [workflow, id],
           "There is no such failed or blocked run.",
           () => workflows.ask("retry", { workflow, id }, TIMEOUT),
-        ).then(() => ({})),
+        );
+        return {};
+      },
     };
   }
   if (!pathname.endsWith("/ui.action")) return null;

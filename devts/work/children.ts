@@ -15,6 +15,7 @@
  * Only an unhandled failure is retried in bulk, and a handled one raises no alert. If a parent fails and has a parent
  * itself, it passes on the verdict that it gets.
  */
+import { quoted } from "@devts/node/internal";
 import {
   type CallAnswer,
   partsOf,
@@ -79,4 +80,15 @@ export function parentOf([address, row]: ReplyTo): RunParent {
     id: key.slice(key.indexOf("/") + 1),
     step: row.slice(row.indexOf("/") + 1).replace(/#1$/, ""),
   };
+}
+
+/** Returns the warning for a failed child that is retried without its parent. */
+export function loneRetryNote(
+  { workflow, id }: RunParent,
+  handling: "pending" | "handled" | undefined,
+): string {
+  const what = handling === "handled"
+    ? "has handled the failure, and takes no result any more"
+    : "has already got the failure, and takes the result only if it is retried too";
+  return `its parent, the run ${quoted(id)} of "${workflow}", ${what}`;
 }

@@ -36,6 +36,8 @@ export interface RuleSet extends RunRules {
   readonly checksDeterminism: boolean;
   /** A second start with another input is refused, and so is a message to an unknown id without `early`. */
   readonly checksIds: boolean;
+  /** The command line needs `--yes` for a retry that restarts a child run. Otherwise, it only warns. */
+  readonly confirmsRestarts: boolean;
 }
 
 const LENIENT_RUN: RunRules = {
@@ -51,6 +53,7 @@ export const LENIENT: RuleSet = {
   wrongCallFails: false,
   checksDeterminism: false,
   checksIds: false,
+  confirmsRestarts: false,
 };
 
 /** The rules of `define.workflow`. */
@@ -62,6 +65,7 @@ export const SAFE: RuleSet = {
   wrongCallFails: true,
   checksDeterminism: true,
   checksIds: true,
+  confirmsRestarts: true,
 };
 
 /** Returns the rules under which a node with the rules `own` executes a run. `stored` is the name in its head. */

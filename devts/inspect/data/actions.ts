@@ -6,7 +6,12 @@ import {
   quoted,
   reasonOf,
 } from "@devts/node/internal";
-import { type ActionName, ACTIONS, parametersOf } from "../../admin/actions.ts";
+import {
+  type ActionName,
+  ACTIONS,
+  parametersOf,
+  skippedNote,
+} from "../../admin/actions.ts";
 import { numberOf, Refusal, type Source, TIMEOUT } from "./source.ts";
 import { openConsumer } from "./topics.ts";
 
@@ -22,7 +27,8 @@ const PERFORM: Readonly<Record<ActionName, Perform>> = {
     "The job waits for a worker again.",
   async "jobs retry-all"({ inspector }, queue) {
     const ask = await inspector.queues.open(queue, BULK_TIMEOUT);
-    return `Retried jobs: ${await ask("retryAll", {})}.`;
+    const skipped = skippedNote(await ask("stats", {}));
+    return `Retried jobs: ${await ask("retryAll", {})}.${skipped}`;
   },
   async "jobs remove"({ inspector }, queue, id) {
     const ask = await inspector.queues.open(queue, TIMEOUT);
@@ -70,13 +76,15 @@ const PERFORM: Readonly<Record<ActionName, Perform>> = {
   "stuck discard": unstick(true, "Discarded items"),
 };
 
-/** Performs the action in the body of a request, `{ action, args }`. Resolves to a sentence about its result. */
+/** Performs the action in the body of a request, `{ action, args, isForced }`. Resolves to a sentence about its result. */
 export async function act(
   source: Source,
   body: string,
   who: string,
 ): Promise<string> {
-  const { action, args: given } = propertiesOf(parsed(body, "the request"));
+  const { action, args: given, isForced } = propertiesOf(
+    parsed(body, "the request"),
+  );
   if (!isAction(action) || !Array.isArray(given)) {
     throw new TypeError("there is no such action");
   }
@@ -86,6 +94,10 @@ export async function act(
     if (typeof value === "string" && (value !== "" || isOptional)) return value;
     throw new TypeError(`the ${name} is missing`);
   });
+  if (action === "workflows retry" && isForced !== true) {
+    const [workflow = "", id = ""] = args;
+    await checkRetry(source, workflow, id);
+  }
   const names = args.filter((_, at) => parameters[at]?.name !== "data");
   const result = await logged(
     source,
@@ -98,6 +110,20 @@ export async function act(
   throw new Refusal(
     409,
     "Nothing was changed: the item is gone, or its state does not allow this.",
+  );
+}
+
+/** Refuses a retry that would restart a child run. At this status, the dashboard asks again. */
+export async function checkRetry(
+  { inspector }: Source,
+  workflow: string,
+  id: string,
+): Promise<void> {
+  const restart = await inspector.workflows.findRestart(workflow, id, TIMEOUT);
+  if (!restart) return;
+  throw new Refusal(
+    428,
+    `Nothing was changed: ${restart.text}. Go on only if that work is undone or may repeat.`,
   );
 }
 

@@ -53,7 +53,7 @@ import type {
 } from "../types.ts";
 import { errorFor, isSameInput, readValue } from "../values.ts";
 import { addresseeOf } from "./addressee.ts";
-import { readRun } from "./history.ts";
+import { readRetryPlan, readRun, type RetryPlan } from "./history.ts";
 import { RunFinder } from "./run_finder.ts";
 import type { RunIndex } from "./run_index.ts";
 import { outboxRowOf } from "./starts.ts";
@@ -338,6 +338,16 @@ export class WorkflowClient<I, R> implements Workflow<I, R>, RunSearch {
     const retry = async (runner: Remote<Runner>): Promise<boolean> =>
       await runner.retry() !== null;
     return this.#call("retry", id, others, retry);
+  }
+
+  retryPlan(id: string): Promise<RetryPlan | null> {
+    const { ruleSet } = this.#context.rules;
+    return this.#call(
+      "read",
+      id,
+      [],
+      (runner) => readRetryPlan(runner, ruleSet),
+    );
   }
 
   /** Retries a run, and says which failed steps it does not repeat. */

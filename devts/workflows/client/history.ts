@@ -19,25 +19,61 @@ import {
   type StoredValue,
   titleOf,
 } from "../rows.ts";
+import type { RuleSet } from "../rule_sets.ts";
 import { ownLabels } from "../run/labels.ts";
-import type { Runner } from "../run/runner.ts";
+import type { RowPage, Runner } from "../run/runner.ts";
 import type { Run, RunState, StepChild, StepRecord } from "../types.ts";
 import { readValue, resultOf } from "../values.ts";
 
-/** Returns a run, or `null`. One that is too long for a message is read in pages, between which it may go on. */
-export async function readRun(
+/** What a retry of a run would do. */
+export interface RetryPlan {
+  readonly state: RunState;
+  /** The child runs to which it passes the retry. */
+  readonly children: readonly StepChild[];
+  /** `true` if the command line must ask before one of them restarts. */
+  readonly confirmsRestarts: boolean;
+}
+
+/** Returns the rows of a run, or `null`. One that is too long for a message is read in pages, between which it may go on. */
+async function readRows(
   runner: Remote<Runner>,
-  payloads: Payloads,
-): Promise<Run<unknown, unknown> | null> {
+): Promise<{ first: RowPage; rows: Map<string, unknown> } | null> {
   const first = await runner.rows("", true);
   if (!first) return null;
   const rows = new Map(first.rows);
   for (let page = first; !page.isLast;) {
     const next = await runner.rows(page.rows.at(-1)?.[0] ?? "");
-    if (next?.nonce !== first.nonce) return await readRun(runner, payloads);
+    if (next?.nonce !== first.nonce) return await readRows(runner);
     for (const [name, value] of next.rows) rows.set(name, value);
     page = next;
   }
+  return { first, rows };
+}
+
+/** Returns `null` if there is no run. */
+export async function readRetryPlan(
+  runner: Remote<Runner>,
+  { confirmsRestarts }: RuleSet,
+): Promise<RetryPlan | null> {
+  const read = await readRows(runner);
+  if (!read) return null;
+  const children = [...read.rows].flatMap(([name, row]) => {
+    if (!name.startsWith(STEP)) return [];
+    // The name of a row tells its type.
+    const { child, isRetriable } = row as StepRow;
+    return isRetriable && child?.kind === "run" ? [childOf(child)] : [];
+  });
+  return { state: read.first.summary.state, children, confirmsRestarts };
+}
+
+/** Returns a run, or `null`. */
+export async function readRun(
+  runner: Remote<Runner>,
+  payloads: Payloads,
+): Promise<Run<unknown, unknown> | null> {
+  const read = await readRows(runner);
+  if (!read) return null;
+  const { first, rows } = read;
   // The name of a row tells its type, and the owner has checked the version.
   const bytes = rows.get(INPUT) as Uint8Array;
   const result = rows.get(RESULT) as StoredValue | undefined;

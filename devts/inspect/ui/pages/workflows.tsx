@@ -1,6 +1,7 @@
 /** @jsxImportSource preact */
 /** The pages of a workflow and of a run. */
 import type { VNode } from "preact";
+import { removalNote } from "../../../admin/actions.ts";
 import type { RunLine, RunStory } from "../../data/runs.ts";
 import type { Page } from "../../data/source.ts";
 import { counted } from "../model/format.ts";
@@ -169,7 +170,7 @@ function RunActions({ route, run }: { route: Route; run: RunStory }): VNode {
           <Action action="workflows cancel" args={args} />
         </>
       )}
-      <Action action="workflows remove" args={args} />
+      <Action action="workflows remove" args={args} note={removalNote(run)} />
     </>
   );
 }

@@ -48,6 +48,7 @@ export function Confirmation(
   const dialog = useRef<HTMLDialogElement>(null);
   const [isBusy, setBusy] = useState(false);
   const [error, setError] = useState("");
+  const [isForced, setForced] = useState(false);
   useLayoutEffect(() => dialog.current?.showModal(), []);
 
   async function submit(event: Event): Promise<void> {
@@ -59,13 +60,17 @@ export function Confirmation(
     setBusy(true);
     setError("");
     try {
-      const text = await perform({ action, args: [...args, ...typed] });
+      const text = await perform(
+        { action, args: [...args, ...typed] },
+        isForced,
+      );
       dialog.current?.close();
       onOutcome({ text, state: "done" });
     } catch (error) {
       const text = messageOf(error);
       if (!dialog.current?.open) return onOutcome({ text, state: "failed" });
       setError(text);
+      setForced(error instanceof StatusError && error.status === 428);
       setBusy(false);
     }
   }
@@ -115,9 +120,12 @@ export function Confirmation(
           <button
             type="submit"
             disabled={isBusy}
-            class={isFinal ? "is-failed" : "is-running"}
+            class={isFinal || isForced ? "is-failed" : "is-running"}
+            // The second half of a double click must not accept a warning.
+            onClick={(event) =>
+              isForced && event.detail > 1 && event.preventDefault()}
           >
-            {label}
+            {isForced ? `${label} anyway` : label}
           </button>
         </p>
       </form>
@@ -125,28 +133,31 @@ export function Confirmation(
   );
 }
 
-async function perform(proposal: Proposal): Promise<string> {
+async function perform(proposal: Proposal, isForced: boolean): Promise<string> {
   try {
     return await ask("ui.action", {
       method: "POST",
       headers: { "x-devts": "action" },
-      body: JSON.stringify(proposal),
+      body: JSON.stringify({ ...proposal, isForced }),
     });
   } catch (error) {
     // Behind a proxy that hides the host, the server cannot check the origin. Retries have always worked there.
     const route = error instanceof StatusError && error.status === 403 &&
-      retryRoute(proposal);
+      retryRoute(proposal, isForced);
     if (!route) throw error;
     await ask(route, { method: "POST", headers: { "x-devts": "retry" } });
     return "Retried.";
   }
 }
 
-function retryRoute({ action, args }: Proposal): string | false {
+function retryRoute(
+  { action, args }: Proposal,
+  isForced: boolean,
+): string | false {
   const [name, id, position] = args.map(encodeURIComponent);
   if (action === "jobs retry") return `retry/${name}/${id}`;
   if (action === "workflows retry") {
-    return `retry-run?workflow=${name}&id=${id}`;
+    return `retry-run?workflow=${name}&id=${id}&check=${!isForced}`;
   }
   return action === "topics retry" && position === "all" &&
     `retry-messages?topic=${name}&consumer=${id}`;
