@@ -16,6 +16,7 @@ import { testClock } from "@devts/devts/testing";
 import { topic } from "@devts/devts/topics";
 import { memory } from "@devts/devts/transport/memory";
 import { workflow } from "@devts/devts/workflows";
+import { TEST_TIME } from "../node/common/timed_work.ts";
 import { turns } from "../node/tests/_support.ts";
 
 const HOUR = 3_600_000;
@@ -196,6 +197,21 @@ Deno.test("a handler that waits for a later time is named before a test runner g
     await warned.promise,
     /"welcome" of "mails" has not finished in 3 s/,
   );
+});
+
+Deno.test("a slow commit does not pass for a handler that waits", async () => {
+  using clock = testClock(START);
+  const warnings: string[] = [];
+  const end = performance.now() + 3_500;
+  const work = { busyWith: () => performance.now() < end ? "a commit" : null };
+  TEST_TIME.work.set(work, {
+    name: "mails",
+    signal: new AbortController().signal,
+    wallClock: Date.now,
+    logger: { warn: (line) => warnings.push(line) },
+  });
+  await clock.advance(0).finally(() => TEST_TIME.work.delete(work));
+  assertEquals(warnings, []);
 });
 
 Deno.test("a handler that blocks the process does not pass for one that waits", async () => {

@@ -28,7 +28,7 @@ export interface TestClockOptions {
   readonly start?: number | Date;
   /**
    * Runs each job, message and step twice, as after a crash before its success was committed. The assertions of a test
-   * then show which effects are doubled.
+   * then show which effects are doubled. In a definition, the function of `once` also runs twice, and commits once.
    *
    * @default {false}
    */
@@ -172,7 +172,7 @@ class StoppedClock implements TestClock {
         isSlow ? real.after(1, resolve) : real.soon(resolve)
       );
       this.#now();
-      const { what, scope } = busyWith() ?? { what: "" };
+      const { what, scope, isHandler } = busyWith() ?? { what: "" };
       quiet = scope ? 0 : quiet + 1;
       const now = real.now();
       if (scope) waited += Math.min(now - polledAt, MAX_TURN);
@@ -181,7 +181,7 @@ class StoppedClock implements TestClock {
       if (waited > PATIENCE) {
         throw new Error(`Cannot advance the clock: ${stuck(what, PATIENCE)}`);
       }
-      if (waited <= WARNING || hasWarned) continue;
+      if (waited <= WARNING || hasWarned || !isHandler) continue;
       hasWarned = true;
       scope?.logger.warn(`the test clock waits: ${stuck(what, WARNING)}`);
     }
@@ -189,10 +189,14 @@ class StoppedClock implements TestClock {
 }
 
 /** Describes the first work that is under way, if there is any. */
-function busyWith(): { what: string; scope: TimedScope } | undefined {
+function busyWith():
+  | { what: string; scope: TimedScope; isHandler: boolean }
+  | undefined {
   for (const [work, scope] of TEST_TIME.work) {
     const what = work.busyWith?.();
-    if (what) return { what: `${what} of "${scope.name}"`, scope };
+    if (!what) continue;
+    const isHandler = work.runsHandler?.() ?? false;
+    return { what: `${what} of "${scope.name}"`, scope, isHandler };
   }
 }
 

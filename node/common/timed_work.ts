@@ -4,6 +4,8 @@
 export interface TimedWork {
   /** Returns what is under way, such as `the job "a"`; `null` if nothing is. Waiting for a time is nothing. */
   busyWith?(): string | null;
+  /** Returns true if that is a handler, which may be waiting for the clock. */
+  runsHandler?(): boolean;
   /** Finds work that this process may not know yet. Is called once before time passes. */
   catchUp?(): void | Promise<unknown>;
   /** Returns the next time at which `wake` has something to do, in ms since 1970. */

@@ -97,6 +97,7 @@ export class Alarms {
     if (lanes) lanes.owned = owned;
     followInTests(scope, {
       busyWith: () => this.#busyWith(),
+      runsHandler: () => this.#running.size > 0,
       catchUp: () => this.#readAll(),
       next: () => this.#mayFire ? this.#next()?.due ?? Infinity : Infinity,
       wake: () => this.#fireDue(),
