@@ -49,6 +49,8 @@ export interface EffectRequest {
   readonly pool?: unknown;
   /** Time without a statement after which the database ends the transaction, in ms. */
   readonly idleTimeout: number;
+  /** `true` for a definition: it gets explanations instead of some errors of the driver, and a test can repeat its work. */
+  readonly isDefined?: boolean;
   /** Does the work of the pieces that have no receipt. It is not called if there are none. */
   work(transaction: unknown, isNew: readonly boolean[]): Promise<EffectResult>;
   /** Is called right before the commit of that work, and throws to prevent it. */

@@ -172,7 +172,7 @@ Deno.test("a group needs fair, and is a short text", async () => {
   await scene.addGroups("ab", 2);
   assertEquals(await scene.run(4), "aabb");
   assert(
-    scene.log.of("warn").some((line) => line.includes("pass `fair: true`")),
+    scene.log.of("warn").some((line) => line.includes("option `fair: true`")),
   );
   const queue = await scene.startClient(FAIR);
   for (const group of ["x".repeat(201), "\0"]) {

@@ -34,6 +34,8 @@ export interface Begun {
   probe?(): Promise<unknown>;
   /** Returns true if the driver knows that the transaction is open, and that all its statements have succeeded. */
   isIntact?(): boolean;
+  /** Returns true if the driver knows that PostgreSQL has ended the transaction, as it was idle for too long. */
+  hasIdledOut?(): boolean;
   /** Closes the connection, so that its pool replaces it. */
   destroy?(): void;
 }

@@ -12,7 +12,7 @@ import {
   queryOf,
   standIn,
 } from "./library.ts";
-import { dropBrokenConnections } from "./pg_pool.ts";
+import { dropBrokenConnections, hasIdledOut } from "./pg_pool.ts";
 
 export const PG: Library = {
   owns: (value) => isPgPool(value) || has(value, "query", "escapeLiteral"),
@@ -97,6 +97,7 @@ export class HeldConnection {
       // An empty statement causes no error, even in a transaction that has failed.
       probe: () => query(";"),
       isIntact: () => this.#isReadyWith("T"),
+      hasIdledOut: () => hasIdledOut(this.#client),
       destroy: () => this.#leave(),
     };
   }

@@ -5,6 +5,8 @@ import {
   type EffectRequest,
   type EffectResult,
   propertiesOf,
+  reasonOf,
+  TEST_TIME,
 } from "@devts/node/internal";
 import { pause } from "@devts/routing/clock";
 import { abandon } from "./abandoned.ts";
@@ -75,7 +77,7 @@ export interface CallContext {
 
 /** Rolls a transaction back for a reason that is no failure of its work. */
 class Refusal extends Error {
-  readonly why: "elsewhere" | "fenced" | "inherited" | "role";
+  readonly why: "elsewhere" | "fenced" | "inherited" | "role" | "test";
 
   constructor(why: Refusal["why"]) {
     super(why);
@@ -91,6 +93,7 @@ interface Try extends Caller {
   id: string;
   /** The receipts that it has inserted. */
   fresh: readonly string[];
+  begun?: Begun;
 }
 
 /** One call of `once`. */
@@ -103,7 +106,13 @@ export class EffectCall {
   /** The id of the receipt of each piece. A topic has a message twice if only its publisher was restored. */
   readonly #all: readonly string[];
   readonly #ids: readonly string[];
-  readonly #refusals = { elsewhere: 0, fenced: 0, inherited: 0, role: 0 };
+  readonly #refusals = {
+    elsewhere: 0,
+    fenced: 0,
+    inherited: 0,
+    role: 0,
+    test: 0,
+  };
   #failedBegins = 0;
   #conflicts = 0;
   #rivals = 0;
@@ -222,6 +231,7 @@ export class EffectCall {
   async #work(one: Try, begun: Begun): Promise<EffectResult> {
     const request = this.#request;
     one.phase = "claiming";
+    one.begun = begun;
     const known = await this.#claim(one, begun);
     const seen = new Set(known.map(([id]) => id));
     one.fresh = this.#ids.filter((id) => !seen.has(id));
@@ -237,6 +247,10 @@ export class EffectCall {
     gate.onAbandoned = () => abandon(this.#context.node, gate);
     const result = await request.work(begun.given, isNew);
     await this.#finish(one, begun, result, role);
+    if (TEST_TIME.repeats && request.isDefined && this.#refusals.test === 0) {
+      // As after a crash before the commit, the work runs again.
+      throw new Refusal("test");
+    }
     request.committing();
     gate.close("commit");
     one.phase = "committing";
@@ -331,6 +345,16 @@ export class EffectCall {
     if (isConflict(stateOf(this.#library, error))) {
       return await this.#conflicted(error);
     }
+    if (this.#request.isDefined && !signal.aborted) {
+      const state = stateOf(this.#library, error);
+      // The database of the transaction lacks the schema of devts.
+      if (one.phase === "claiming" && state === "3F000") {
+        return await this.#refused(new Refusal("elsewhere"));
+      }
+      if (one.phase === "working" && one.begun?.hasIdledOut?.()) {
+        throw idleError(this.#request.idleTimeout, error);
+      }
+    }
     if (one.phase === "committing") {
       const answer = this.#answerOf(
         await this.#lookUp(one),
@@ -419,6 +443,14 @@ export class EffectCall {
       order: "",
     });
   }
+}
+
+function idleError(lease: number, thrown: unknown): Error {
+  return new Error(
+    `Cannot commit once(): PostgreSQL has ended its transaction, which was idle for longer than the lease of ${lease} ms, or a lower idle_in_transaction_session_timeout. Do slow work before once(). It then failed with: ${
+      reasonOf(thrown)
+    }`,
+  );
 }
 
 function resultIn([receipt]: Receipts): EffectResult {
