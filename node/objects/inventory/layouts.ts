@@ -16,7 +16,6 @@ type Kind = FeatureSize["kind"];
 /** The beginnings of the names of rows, and the key of a topic that has its consumers. */
 export const ROWS = {
   job: "job/",
-  pack: "packed/",
   run: "head",
   step: "step/",
   consumer: "consumer/",
@@ -92,18 +91,6 @@ export function isFailedJob(job: unknown): boolean {
 /** Returns true for the key of a failed run whose failure no parent has handled. */
 export function isFailedRun({ alarm }: StoredKey): boolean {
   return Math.floor(alarm / LANE) === 2;
-}
-
-/** Returns the number of unfinished jobs in the row of a pack. */
-export function waitingIn(pack: unknown): number {
-  const runs: unknown[] = Array.isArray(pack) ? pack : [];
-  return runs.reduce((sum: number, run) => {
-    // A run has two bytes of offsets for each job, and two for the end.
-    const [, isDone, , , offsets]: unknown[] = Array.isArray(run) ? run : [];
-    return isDone || !(offsets instanceof Uint8Array)
-      ? sum
-      : sum + offsets.length / 2 - 1;
-  }, 0);
 }
 
 /** Returns the address of the child that a step awaits. */

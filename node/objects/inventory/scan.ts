@@ -21,7 +21,6 @@ import {
   parentOf,
   ROWS,
   TOPIC_HEAD,
-  waitingIn,
 } from "./layouts.ts";
 
 const HEAD = [{ partition: 0, key: TOPIC_HEAD, size: 0, alarm: 0 }];
@@ -50,7 +49,7 @@ export class Scan {
     this.#kind = reader.partitions > 0 ? kindOf(name) : "state";
   }
 
-  /** Returns the size. After about `limit` keys it extrapolates, and after `limit` rows of jobs it stops counting. */
+  /** Returns the size. After about `limit` keys it extrapolates, and after `limit` jobs it stops counting. */
   async measure(limit: number): Promise<FeatureSize> {
     const kind = this.#kind;
     let sum = { keys: 0, bytes: 0, waiting: 0, failed: 0 };
@@ -73,15 +72,13 @@ export class Scan {
         if (kind === "workflow") sum.failed += Number(isFailedRun(one));
       }
       read += page.length;
-      for (const prefix of kind === "queue" ? [ROWS.pack, ROWS.job] : []) {
-        for await (const { value } of this.#rows(page, prefix)) {
-          sum.waiting += prefix === ROWS.pack
-            ? waitingIn(value)
-            : Number(isWaiting(value));
-          sum.failed += Number(isFailedJob(value));
-          if (++read > limit) isEstimate = true;
-          if (isEstimate) break;
-        }
+      for await (
+        const { value } of this.#rows(kind === "queue" ? page : [], ROWS.job)
+      ) {
+        sum.waiting += Number(isWaiting(value));
+        sum.failed += Number(isFailedJob(value));
+        if (++read > limit) isEstimate = true;
+        if (isEstimate) break;
       }
     }
     if (isEstimate && sample.keys > 0) {
