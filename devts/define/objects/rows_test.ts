@@ -243,3 +243,20 @@ testDefined(
     assertEquals(await all.count({ initial: "t" }), 0);
   },
 );
+
+testDefined(
+  "the log names a stored row that the class no longer declares",
+  async (world) => {
+    const deploy = deploysOf(world);
+    await mount(await deploy(), { products }).products.get("tea").raise(1);
+    await mount(await deploy(), { released }).released.get("old").set(
+      "cost",
+      1,
+    );
+    const app = mount(await deploy(), { products });
+    await app.products.get("tea").price();
+    assertEquals(world.warnings, []);
+    await app.products.get("old").price();
+    assert(world.warnings.join().includes('"old" has the stored row "cost"'));
+  },
+);

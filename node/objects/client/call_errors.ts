@@ -71,6 +71,8 @@ interface Situation {
   readonly failure: string | null;
   /** The cause, if it is an old node, or if the database is the cause or shows it. */
   readonly known: string | null;
+  /** `true` if the class is that of a definition. */
+  readonly isDefined: boolean;
   readonly hasTable: boolean;
   /** `true` if the keys are in a database, and no server that stores them is a member. */
   readonly lacksServer: boolean;
@@ -92,6 +94,8 @@ interface WaitingCall {
   readonly node: string;
   /** `true` if the class of the last owner has no such method. */
   readonly isMissing: boolean;
+  readonly isKeyed: boolean;
+  readonly isRead: boolean;
 }
 
 /** Returns the error of a call without an answer in time. */
@@ -102,9 +106,18 @@ export function timedOut(
 ): TimeoutError {
   const why = situation.known ??
     (situation.hasTable ? whyNoAnswer(call, situation) : whyNoTable(situation));
+  const advice = situation.isDefined ? retryAdvice(call) : "";
   return new TimeoutError(
-    `Call of ${method}() of ${title} got no answer in time: ${why}`,
+    `Call of ${method}() of ${title} got no answer in time: ${why}${advice}`,
   );
+}
+
+function retryAdvice({ isKeyed, isRead }: WaitingCall): string {
+  if (isRead) return "";
+  const how = isKeyed
+    ? "retry it with the same idempotencyKey"
+    : "a retry can run it twice; to retry safely, make each attempt with the same get(key, { idempotencyKey })";
+  return `. The call may still take effect, so ${how}`;
 }
 
 /** Says why nobody stores the objects yet. */

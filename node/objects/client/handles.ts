@@ -1,4 +1,5 @@
 /** The result of `get`: an object with the methods of a class, each of which calls the owner of its key. */
+import { isDefined } from "../../behaviours/defined.ts";
 import { internalsOf } from "../../behaviours/scope_internals.ts";
 import { CallSite } from "../../common/call_sites.ts";
 import { quoted } from "../../common/options.ts";
@@ -19,7 +20,10 @@ import {
   whyNotAsync,
 } from "../outbox/durable_calls.ts";
 import { Origins } from "../outbox/origins.ts";
-import { commitOfCaller } from "../owner/calls/outgoing_calls.ts";
+import {
+  commitOfCaller,
+  isInRepeatableMethod,
+} from "../owner/calls/outgoing_calls.ts";
 import { traitsOf } from "../built_in/traits.ts";
 import type { CallOptions, Calls } from "./calls.ts";
 import { READ_ONLY } from "./reads.ts";
@@ -73,6 +77,7 @@ export function remoteClass(context: RemoteContext): typeof RemoteObject {
   };
   // Built-in features make calls in the background, and hold back those of the application themselves.
   const isOfDevts = traitsOf(Class) !== undefined;
+  const marksMethods = isDefined(scope.logger);
   class Remote extends RemoteObject {
     get [ADDRESSEE](): Addressee {
       return addresseeOf(context, this);
@@ -86,7 +91,8 @@ export function remoteClass(context: RemoteContext): typeof RemoteObject {
       value(this: RemoteObject, ...args: unknown[]): Promise<unknown> {
         const calledAt = site.left > 0 ? site.line() : null;
         const commit = isOfDevts ? null : commitOfCaller(scope);
-        const isMarked = marksLeft > 0 && isInSection(HANDLER) &&
+        const isMarked = marksLeft > 0 &&
+          (isInSection(HANDLER) || marksMethods && isInRepeatableMethod()) &&
           this[OPTIONS] !== READ_ONLY &&
           this[OPTIONS].idempotencyKey === undefined;
         if (isMarked) {

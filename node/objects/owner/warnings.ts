@@ -1,5 +1,7 @@
 /** Reports what only the owner of an object can see to the log, the counters and the error tracker. It decides nothing. */
 import type { Clock } from "@devts/routing";
+import { isDefined } from "../../behaviours/defined.ts";
+import type { Scope } from "../../behaviours/scope.ts";
 import { internalsOf } from "../../behaviours/scope_internals.ts";
 import { CallSite, see, thrownAt } from "../../common/call_sites.ts";
 import { quoted } from "../../common/options.ts";
@@ -7,8 +9,11 @@ import type { Thrown } from "../../common/tracer.ts";
 import { warnEvery, warnOnce } from "../../common/warnings.ts";
 import type { Logger, WorkFailure } from "../../types.ts";
 import type { NameOf, ObjectCounts } from "../api/counters.ts";
+import type { RowFormats } from "../built_in/defined_rules.ts";
+import { RESERVED } from "../built_in/reserved_rows.ts";
 import { traitsOf } from "../built_in/traits.ts";
 import type { IncomingCall } from "./calls/incoming_call.ts";
+import type { KeyStore } from "./store/key_store.ts";
 
 /** Shortest time between two warnings of slow work in a class, in ms. */
 const INTERVAL = 60_000;
@@ -35,10 +40,13 @@ export function warnOfChanges(
   thrown?: Thrown,
 ): void {
   if (handlerLine !== undefined) {
+    const [caller, remedy] = isDefined(scope.logger)
+      ? ["a handler or a method", "publish(), step.call() or an idempotencyKey"]
+      : ["a handler", "the `publish` that the handler gets, or step.call()"];
     warnOnce(
       scope,
       `handler ${method}`,
-      `a handler changes an object with a plain call of ${method}() of ${Class.name}, so a retry or a crash runs that method again; unless it is idempotent, use the \`publish\` that the handler gets, or step.call()${
+      `${caller} changes an object with a plain call of ${method}() of ${Class.name}, so a retry or a crash runs that method again; unless it is idempotent, use ${remedy}${
         see(handlerLine || null)
       }`,
     );
@@ -70,6 +78,29 @@ export function warnOfLostUpdate(
       }, which another call has changed since the method read it; read the row after the last \`await\`, or use this.exclusive() in each method that changes it${
         see(new CallSite().line())
       }`,
+  );
+}
+
+/** Warns of a loaded row that the class does not declare, as after a rename. */
+export function warnOfUndeclaredRows(
+  scope: Pick<Scope, "logger" | "members" | "incarnation">,
+  object: { readonly title: string; readonly store: KeyStore },
+  rows: RowFormats,
+): void {
+  const row = object.store.inMemory().find((name) =>
+    !name.startsWith(RESERVED) && !rows.of(name)
+  );
+  if (row === undefined) return;
+  // In a rolling deploy, a server that has started later may declare it.
+  if (
+    scope.members.values().some((one) => one.incarnation > scope.incarnation)
+  ) return;
+  warnOnce(
+    scope,
+    "undeclared row",
+    `${object.title} has the stored row ${
+      quoted(row)
+    }, which its class does not declare, so no method can read it; keep the name in withRows() until such rows are moved or deleted`,
   );
 }
 

@@ -11,7 +11,9 @@
  */
 import type { RepeatReason, Repeats } from "../../../behaviours/repeats.ts";
 import { outsideRequest } from "../../../common/async_context.ts";
+import { TEST_TIME } from "../../../common/timed_work.ts";
 import { KeyedObject } from "../../api/keyed_object.ts";
+import { definedRulesOf } from "../../built_in/defined_rules.ts";
 import { traitsOf } from "../../built_in/traits.ts";
 import type { Head } from "../../wire/replica.ts";
 import { clearLosses, countAlarm, hasLosses } from "./alarm_losses.ts";
@@ -265,7 +267,7 @@ export class ObjectAlarm {
     }
   }
 
-  async #callHook(): Promise<void> {
+  async #callHook(repeats = TEST_TIME.repeats): Promise<void> {
     this.#isSpent = true;
     if (this.#drainReader === "alarm") this.#drainReader = null;
     const returned = this.#code.callHook("onAlarm");
@@ -275,10 +277,18 @@ export class ObjectAlarm {
     if (this.#isSpent && this.#drainReader && !this.#context.doneOnReturn) {
       this.#drain?.signal.throwIfAborted();
     }
+    if (repeats && returned && this.#canRepeat()) return this.#callHook(false);
     // In one version with the changes of the method, if it has no `await`.
     this.#clearLosses();
     if (this.#isSpent) this.set(null);
     this.#object.flush();
+  }
+
+  /** Returns true if a crash now would fire a defined alarm again on the same rows. Unwritten ones commit with its end. */
+  #canRepeat(): boolean {
+    const { isGone, store } = this.#object;
+    return this.#isSpent && !isGone && store.changes.size === 0 &&
+      Boolean(definedRulesOf(this.#context.Class));
   }
 
   #countRepeat(

@@ -17,6 +17,8 @@
  * result. If the next owner finds the mark, it answers `"interrupted"`, and does not run the method again.
  */
 import { isThenable } from "../../../common/callbacks.ts";
+import { isUnderTestClock } from "../../../common/timed_work.ts";
+import { definedRulesOf } from "../../built_in/defined_rules.ts";
 import { isHolder, MAX_HOLDERS } from "../../built_in/result_holders.ts";
 import { storedTraitsOf, type Traits } from "../../built_in/traits.ts";
 import type { ColdRows } from "../../cold/cold_rows.ts";
@@ -286,6 +288,10 @@ export class ObjectCalls {
       holders: steps.slice(0, MAX_HOLDERS).filter(isHolder),
       hash: hashOf(encoder.encodeList(args)),
     });
+    // The sweep waits in real time, so it misses the jumps of a test clock.
+    if (isUnderTestClock() && definedRulesOf(this.#context.Class)) {
+      this.#results.deleteExpired(this.#context.clock.now());
+    }
     if (this.#results.differs(call.id)) {
       warnOfReusedKey(this.#context, this.#object.title, method, key);
     }

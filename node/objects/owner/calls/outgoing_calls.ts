@@ -74,6 +74,11 @@ export function commitOfCaller(scope: object): Promise<void> | null {
   return own && others ? own.then(() => others) : own ?? others;
 }
 
+/** Returns true if the running code is a method or a hook of a defined class that a failover would run again. */
+export function isInRepeatableMethod(): boolean {
+  return (current ?? contexts?.getStore()?.calls)?.isRepeatable ?? false;
+}
+
 function nodeOf(scope: object): object {
   return hasInternals(scope) ? internalsOf(scope).node : scope;
 }
@@ -97,18 +102,29 @@ function commitOfSuspects(suspects?: Suspects): Promise<void> | null {
 export class OutgoingCalls {
   readonly #object: CallingObject;
   readonly #scope: object;
+  readonly #isDefined: boolean;
   /** What its last call waits for. Later ones must not overtake that. */
   #commit: Promise<void> | null = null;
   /** Those of its node, while it is a suspect. */
   #suspects: Suspects | undefined;
 
-  constructor(object: CallingObject, scope: object) {
+  constructor(object: CallingObject, scope: object, isDefined = false) {
+    this.#isDefined = isDefined;
     this.#object = object;
     this.#scope = scope;
   }
 
   get isRunning(): boolean {
     return this.#object.isRunning;
+  }
+
+  /** See {@linkcode isInRepeatableMethod}. A plain call that has changed the object is interrupted instead. */
+  get isRepeatable(): boolean {
+    if (!this.#isDefined) return false;
+    const { call } = this;
+    // After an `await`, nothing tells a hook from a timer that it has left behind.
+    if (!call) return this.isBeforeAwait;
+    return !call.hasReturned && call.changes === "none";
   }
 
   /** What its last call still waits for. */
