@@ -105,5 +105,5 @@ function whyUnfit(
   const counts = `receipts: ${count} here, ${saved[0]} at the backup`;
   return count < saved[0]
     ? `lack work that the backup counts as done (${counts}). Copy them into this database first, together with the tables effects, effect_rounds and effect_tallies of devts, and keep the name of the cluster`
-    : `have work that the backup lacks (${counts}). ${remedy}`;
+    : `have work that the backup lacks (${counts}). ${remedy}. If the new cluster has done that work, as for a schedule, pause its queue, then empty those tables and their receipts, and copy them again`;
 }
