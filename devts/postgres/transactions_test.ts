@@ -170,5 +170,19 @@ Deno.test({
       await node.use("mails", jobs()).add(1, { transaction });
       assertMatch(logger.of("warn").join(), /was committed at once/);
     });
+
+    await test.step("Drizzle on pg warns of query_timeout", async () => {
+      const logger = new Log();
+      const storage = postgres(server.url);
+      await using node = createNode({ cluster: "timed", storage, logger });
+      await using stack = new AsyncDisposableStack();
+      const db = drizzlePg({
+        connection: { connectionString: server.url, "query_timeout": 120_000 },
+      });
+      stack.defer(() => db.$client.end());
+      const mails = node.use("mails", jobs());
+      await db.transaction((transaction) => mails.add(1, { transaction }));
+      assertMatch(logger.of("warn").join(), /Use `statement_timeout`/);
+    });
   },
 });

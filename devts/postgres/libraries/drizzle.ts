@@ -15,6 +15,9 @@ import { dropBrokenConnections } from "./pg_pool.ts";
 import { begunIn, PGLITE } from "./pglite.ts";
 import { HeldSql, SQL } from "./sql.ts";
 
+const QUERY_TIMEOUT =
+  "its pool has `query_timeout`. If a rollback times out, Drizzle returns the connection with its transaction open, and the next transaction commits those rows. Use `statement_timeout` instead";
+
 export const DRIZZLE: Library = {
   owns: (value) => has(value, "execute", "selectDistinctOn"),
   transactionOf(value) {
@@ -24,6 +27,8 @@ export const DRIZZLE: Library = {
       // Drizzle still runs the statements of a transaction that has ended.
       isAutocommit: () =>
         driverOf(client)?.transactionOf(client)?.isAutocommit() ?? false,
+      ...Boolean(at(client, "connectionParameters").query_timeout) &&
+        { hazard: QUERY_TIMEOUT },
     };
   },
   poolOf(key) {

@@ -13,6 +13,8 @@ export interface Transaction {
   readonly query: Query;
   /** Returns true if the last statement is known to have run outside of a transaction, as in a pool. */
   isAutocommit(): boolean;
+  /** Describes a setting with which the library can commit a part of a transaction. */
+  readonly hazard?: string;
 }
 
 /** A transaction that a library has begun for `once`. */
