@@ -16,7 +16,7 @@ import { testClock } from "@devts/devts/testing";
 import { topic } from "@devts/devts/topics";
 import { memory } from "@devts/devts/transport/memory";
 import { workflow } from "@devts/devts/workflows";
-import { TEST_TIME } from "../node/common/timed_work.ts";
+import { TEST_TIME } from "@devts/node/internal";
 import { turns } from "../node/tests/_support.ts";
 
 const HOUR = 3_600_000;
