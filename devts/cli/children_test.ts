@@ -5,15 +5,16 @@ import { define, mount, PermanentError } from "@devts/devts/define";
 import { inspect } from "@devts/devts/inspect";
 import { workflow } from "@devts/devts/workflows";
 import { memoryStorage } from "@devts/node/storage";
-import { eventually } from "../../node/tests/_support.ts";
+import { eventually, Log } from "../../node/tests/_support.ts";
 import { type Result, run } from "./_run.ts";
 
 const credential = "a credential of a test";
 
 Deno.test("an operator repairs children", async (test) => {
+  const logger = new Log();
   await using node = createNode({
     cluster: "shop",
-    logLevel: "none",
+    logger,
     storage: memoryStorage(),
   });
   const charged: string[] = [];
@@ -71,6 +72,7 @@ Deno.test("an operator repairs children", async (test) => {
     await cli("workflows retry orders gone --yes");
     await failure("gone");
     assertEquals(["gone", "handled", "mail"].map(chargesOf), [2, 1, 1]);
+    assertMatch(logger.of("warn").join(), /"gone" starts from its beginning/);
   });
 
   await test.step("the dashboard asks again", async () => {

@@ -36,7 +36,7 @@ export interface RuleSet extends RunRules {
   readonly checksDeterminism: boolean;
   /** A second start with another input is refused, and so is a message to an unknown id without `early`. */
   readonly checksIds: boolean;
-  /** The command line needs `--yes` for a retry that restarts a child run. Otherwise, it only warns. */
+  /** The command line needs `--yes` for a retry that restarts a child run, and the server logs each restart. */
   readonly confirmsRestarts: boolean;
 }
 

@@ -40,12 +40,14 @@ export class RunLog {
   readonly #cancels: LogLimiter;
   readonly #unread: LogLimiter;
   readonly #refusals: LogLimiter;
+  readonly #restarts: LogLimiter;
 
   constructor(scope: Scope, retryLevel: RetryLogLevel) {
     this.#scope = scope;
     this.#cancels = new LogLimiter(scope.clock, ...LINES);
     this.#unread = new LogLimiter(scope.clock, ...LINES);
     this.#refusals = new LogLimiter(scope.clock, ...LINES);
+    this.#restarts = new LogLimiter(scope.clock, ...LINES);
     this.#failures = new FailureLog(scope, {
       items: "steps and runs",
       outcome: "have failed or are blocked",
@@ -106,6 +108,15 @@ export class RunLog {
   }
 
   // Runs
+
+  restarted(run: string): void {
+    this.#warn(
+      this.#restarts,
+      `the child run ${
+        quoted(run)
+      } starts from its beginning, as its parent was retried and it was cancelled or is gone. Its earlier calls and once() take effect again: undo them, unless the run has compensated them`,
+    );
+  }
 
   /** Reports a run that has failed or is blocked. `thrown` is what its function has thrown, if anything. */
   runFailed(
