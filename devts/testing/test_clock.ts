@@ -30,7 +30,7 @@ export interface TestClockOptions {
    * Runs each job, message and step twice, as after a crash before its success was committed. The assertions of a test
    * then show which effects are doubled. In a definition, the function of `once` also runs twice, and commits once.
    * An `async onAlarm` of a defined class also runs twice, unless it sets the alarm
-   * or ends with a change.
+   * or changes a row after its last `await`.
    *
    * @default {false}
    */
