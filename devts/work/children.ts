@@ -60,7 +60,11 @@ export type ChildRequest<Start> =
       /** The id of the step before any restart of its run, or of an ancestor. Without one, it is missing. */
       readonly line?: string | undefined;
     }
-    | { readonly op: "ask" | "cancel" | Verdict }
+    | {
+      readonly op: "ask" | "cancel" | Verdict;
+      /** With `unhandled`, the time until which the parent can be retried, in ms since 1970. */
+      readonly keepUntil?: number;
+    }
   );
 
 /** How a method, a job or a run has ended. */

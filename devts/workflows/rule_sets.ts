@@ -38,6 +38,8 @@ export interface RuleSet extends RunRules {
   readonly checksIds: boolean;
   /** The command line needs `--yes` for a retry that restarts a child run, and the server logs each restart. */
   readonly confirmsRestarts: boolean;
+  /** A failed run keeps its failed child runs for as long as itself. Its retry would otherwise restart them. */
+  readonly keepsFailedChildren: boolean;
 }
 
 const LENIENT_RUN: RunRules = {
@@ -54,6 +56,7 @@ export const LENIENT: RuleSet = {
   checksDeterminism: false,
   checksIds: false,
   confirmsRestarts: false,
+  keepsFailedChildren: false,
 };
 
 /** The rules of `define.workflow`. */
@@ -66,6 +69,7 @@ export const SAFE: RuleSet = {
   checksDeterminism: true,
   checksIds: true,
   confirmsRestarts: true,
+  keepsFailedChildren: true,
 };
 
 /** Returns the rules under which a node with the rules `own` executes a run. `stored` is the name in its head. */

@@ -114,7 +114,7 @@ export class RunLog {
       this.#restarts,
       `the child run ${
         quoted(run)
-      } starts from its beginning, as its parent was retried and it was cancelled or is gone. Its earlier calls and once() take effect again: undo them, unless the run has compensated them`,
+      } starts from its beginning, as its parent was retried and it was cancelled or is gone. If it has run before, its calls and once() take effect again: check that they were undone`,
     );
   }
 

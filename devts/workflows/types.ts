@@ -61,7 +61,7 @@ export interface WorkflowOptions extends StepOptions, ObjectsOptions {
    */
   readonly keep?: number;
   /**
-   * Time for which a failed run is kept, in ms.
+   * Time for which a failed run is kept, in ms. A child that has failed a defined parent stays at least as long as that.
    *
    * @default {604_800_000, 7 days}
    */

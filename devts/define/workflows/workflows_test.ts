@@ -368,3 +368,39 @@ testDefined(
     assertMatch(warnings.join(), /"changed" ends earlier than the code/);
   },
 );
+
+Deno.test("failed descendants stay as long as their parent, so its retry repeats no step", async () => {
+  using clock = testClock({ start: START });
+  await using node = createNode({
+    cluster: "shop",
+    storage: memoryStorage(),
+    transport: memory(),
+    logLevel: "none",
+  });
+  let isDown = true;
+  const charged: string[] = [];
+  const brief = { attempts: 1, keepFailed: HOUR };
+  const payments = define.workflow("payments", async (step, id: string) => {
+    await step.do("charge", () => charged.push(id));
+    await step.do("confirm", () => assert(!isDown));
+  }, brief);
+  const sales = define.workflow(
+    "sales",
+    (step, id: string) => step.call("pay", payments, id, { id }),
+    brief,
+  );
+  const carts = define.workflow(
+    "carts",
+    (step, id: string) => step.call("sell", sales, id, { id }),
+  );
+  const app = mount(node, { payments, sales, carts });
+  await node.start();
+  for (const id of ["left", "retried"]) await app.carts.start(id, { id });
+  await clock.advance(6 * DAY);
+  isDown = false;
+  await app.carts.retry("retried");
+  await app.carts.result("retried");
+  assertEquals(charged.sort(), ["left", "retried"]);
+  await clock.advance(2 * DAY);
+  assertEquals(await app.payments.get("left"), null);
+});

@@ -37,11 +37,17 @@ export function requestOf(
   key: string,
   { kind, address, token }: ChildRow,
   op: "ask" | "cancel" | Verdict,
+  keepUntil = 0,
 ): Item {
   const replyTo = [addressOfRun(scope.name, parent.id), key, token] as const;
   if (kind === "method") return callItem(scope, "", address, "", [], replyTo);
   const id = uuidOf(`${parent.nonce} ${key}`);
-  const request: ChildRequest<never> = { op, id, replyTo };
+  const request: ChildRequest<never> = {
+    op,
+    id,
+    replyTo,
+    ...keepUntil > 0 && { keepUntil },
+  };
   return callItem(scope, "", address, CHILD, [request]);
 }
 

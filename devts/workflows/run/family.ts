@@ -37,6 +37,8 @@ export interface FamilyRun {
   update(changes: Partial<Head>): void;
   /** Returns the highest `order` so far. */
   lastOrder(): number;
+  /** Returns the time until which its failed children must stay for a retry, in ms since 1970, or 0. */
+  keepsChildrenUntil(): number;
 }
 
 export class Family {
@@ -227,8 +229,9 @@ export class Family {
     const { id, store, object } = this.#run;
     const [nonce, child] = [this.#head?.nonce, store.get<StepRow>(key)?.child];
     if (nonce === undefined || !child) return;
+    const until = op === "unhandled" ? this.#run.keepsChildrenUntil() : 0;
     object.post([
-      requestOf(this.#context.scope, { id, nonce }, key, child, op),
+      requestOf(this.#context.scope, { id, nonce }, key, child, op, until),
     ]);
   }
 }
