@@ -6,6 +6,7 @@ import { inspect } from "@devts/devts/inspect";
 import { workflow } from "@devts/devts/workflows";
 import { memoryStorage } from "@devts/node/storage";
 import { eventually, Log } from "../../node/tests/_support.ts";
+import { ClusterWorkflows } from "../admin/workflows.ts";
 import { type Result, run } from "./_run.ts";
 
 const credential = "a credential of a test";
@@ -100,6 +101,19 @@ Deno.test("an operator repairs children", async (test) => {
     );
     assertEquals(await post("ui.action", "action", true), 200);
     await failure("gone");
+  });
+
+  await test.step("the check finds another server if its last one has left", async () => {
+    await app.payments.remove("gone");
+    const workflows = node.use("tool", (scope) => new ClusterWorkflows(scope));
+    const servers = new Map([["orders", "left"]]);
+    const restart = await workflows.findRestart(
+      "orders",
+      "gone",
+      60_000,
+      servers,
+    );
+    assertEquals(restart?.needsConsent, true);
   });
 
   await test.step("for a workflow of node.use, the command only warns", async () => {

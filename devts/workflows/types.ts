@@ -61,7 +61,7 @@ export interface WorkflowOptions extends StepOptions, ObjectsOptions {
    */
   readonly keep?: number;
   /**
-   * Time for which a failed run is kept, in ms. A child that has failed a defined parent stays at least as long as that.
+   * Time for which a failed run is kept, in ms. A defined parent that fails too can extend it, up to its own expiry.
    *
    * @default {604_800_000, 7 days}
    */
@@ -665,7 +665,10 @@ export interface FoundRun<L = Labels> extends RunSummary {
 
 /** A page of runs. */
 export interface RunPage<L = Labels> extends Omit<FoundPage, "items"> {
-  /** The runs, newest first. Those that change meanwhile can make a page short, so only `next` shows the end. */
+  /**
+   * The runs, newest first; without the option `labels`, those that have ended are ordered by their expiry. Runs that
+   * change meanwhile can make a page short, so only `next` shows the end.
+   */
   readonly items: readonly FoundRun<L>[];
 }
 
