@@ -91,7 +91,7 @@ export const ACTIONS = {
 
 export type ActionName = keyof typeof ACTIONS;
 
-/** What happens to a child run that is gone or cancelled. */
+/** The clause that warns of the restart of a child run that is gone or cancelled. */
 export const RESTART =
   "a retry of its parent repeats all its work, including its calls and the SQL of `once`";
 

@@ -1,4 +1,4 @@
-/** What the commands and the dashboard tell an operator who repairs the children of runs. */
+/** Tests the refusals and warnings that an operator gets while repairing the children of runs. */
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { createNode } from "@devts/devts";
 import { define, mount, PermanentError } from "@devts/devts/define";

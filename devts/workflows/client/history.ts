@@ -25,7 +25,7 @@ import type { RowPage, Runner } from "../run/runner.ts";
 import type { Run, RunState, StepChild, StepRecord } from "../types.ts";
 import { readValue, resultOf } from "../values.ts";
 
-/** What a retry of a run would do. */
+/** The effects that a retry of a run would have. */
 export interface RetryPlan {
   readonly state: RunState;
   /** The child runs to which it passes the retry. */
