@@ -13,7 +13,7 @@ import { internalsOf } from "./scope_internals.ts";
 export type Release = `${number}.${number}.${number}`;
 
 /** The release of this code. */
-export const RELEASE: Release = "0.7.0";
+export const RELEASE: Release = "0.8.0";
 /** The oldest release with which this one shares objects. Earlier ones would ignore options, and misread rows. */
 const OLDEST_WITH_OBJECTS: Release = "0.6.0";
 
