@@ -6,6 +6,7 @@ import {
 } from "@devts/transport";
 import { memory, MemoryNetwork } from "@devts/transport/memory";
 import fc from "fast-check";
+import { testSeeds } from "../tests/harness/seeds.ts";
 import { pairOver, turn } from "./_support.ts";
 import { compress } from "./compress.ts";
 
@@ -143,32 +144,36 @@ Deno.test("compress() decompresses at most the limit of the receiver", async () 
   await other.close();
 });
 
-Deno.test("compress() closes the connection with a ConnectionError for malformed data", async () => {
-  const body = await deflate(text(10_000).slice());
-  await fc.assert(
-    fc.asyncProperty(
-      fc.oneof(
-        fc.uint8Array({ maxLength: 200 }),
-        fc.tuple(fc.nat(body.length - 1), fc.integer({ min: 1, max: 255 }))
-          .map(([at, flip]) =>
-            body.map((byte, i) => i === at ? byte ^ flip : byte)
-          ),
-        fc.nat(body.length - 1).map((end) => body.subarray(0, end)),
+testSeeds(
+  "compress() closes the connection with a ConnectionError for malformed data",
+  1,
+  async (seed) => {
+    const body = await deflate(text(10_000).slice());
+    await fc.assert(
+      fc.asyncProperty(
+        fc.oneof(
+          fc.uint8Array({ maxLength: 200 }),
+          fc.tuple(fc.nat(body.length - 1), fc.integer({ min: 1, max: 255 }))
+            .map(([at, flip]) =>
+              body.map((byte, i) => i === at ? byte ^ flip : byte)
+            ),
+          fc.nat(body.length - 1).map((end) => body.subarray(0, end)),
+        ),
+        async (body) => {
+          const link = await attack(compressed(body));
+          try {
+            await link.receive();
+          } catch (error) {
+            if (!(error instanceof ConnectionError)) throw error;
+          }
+          await link.close();
+          await turn();
+        },
       ),
-      async (body) => {
-        const link = await attack(compressed(body));
-        try {
-          await link.receive();
-        } catch (error) {
-          if (!(error instanceof ConnectionError)) throw error;
-        }
-        await link.close();
-        await turn();
-      },
-    ),
-    { numRuns: 200, seed: 1 },
-  );
-});
+      { seed, numRuns: 200 },
+    );
+  },
+);
 
 Deno.test("compress() throws for an invalid threshold", () => {
   for (const threshold of [0, -1, 1.5, NaN]) {

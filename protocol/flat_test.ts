@@ -1,6 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
 import * as fc from "fast-check";
 import { Buffer } from "node:buffer";
+import { testSeeds } from "../tests/harness/seeds.ts";
 import { isFlat, readFlat } from "./flat.ts";
 import { msgpack } from "./msgpack.ts";
 import { msgpackr } from "./msgpackr.ts";
@@ -118,35 +119,46 @@ function within(
   return source;
 }
 
-Deno.test("isFlat() recognizes every map of scalars and short strings", () => {
-  fc.assert(
-    fc.property(flatMap, (bytes) => {
-      assert(isFlat(bytes, 0, bytes.length), bytes.toHex());
-      assertEquals(scan(bytes, 0, bytes.length, { ...DEFAULT_LIMITS }), 0);
-    }),
-    { seed: 1, numRuns: 3_000 },
-  );
-});
+testSeeds(
+  "isFlat() recognizes every map of scalars and short strings",
+  1,
+  (seed) => {
+    fc.assert(
+      fc.property(flatMap, (bytes) => {
+        assert(isFlat(bytes, 0, bytes.length), bytes.toHex());
+        assertEquals(scan(bytes, 0, bytes.length, { ...DEFAULT_LIMITS }), 0);
+      }),
+      { seed, numRuns: 3_000 },
+    );
+  },
+);
 
-Deno.test("readFlat() decodes a flat map as msgpack() does, at any position", () => {
-  const around = fc.uint8Array({ maxLength: 40 });
-  fc.assert(
-    fc.property(flatMap, around, around, (bytes, before, after) => {
-      const expected = outcome(() => plain.decode(bytes));
-      const source = within(bytes, before, after);
-      const copy = source.slice();
-      const start = before.length;
-      const end = start + bytes.length;
-      assertEquals(outcome(() => readFlat(source, start)), expected);
-      assertEquals(outcome(() => fast.decodeAt(source, start, end)), expected);
-      assertEquals(outcome(() => fast.decode(bytes)), expected);
-      assertEquals(source, copy);
-    }),
-    { seed: 2, numRuns: 3_000 },
-  );
-});
+testSeeds(
+  "readFlat() decodes a flat map as msgpack() does, at any position",
+  1,
+  (seed) => {
+    const around = fc.uint8Array({ maxLength: 40 });
+    fc.assert(
+      fc.property(flatMap, around, around, (bytes, before, after) => {
+        const expected = outcome(() => plain.decode(bytes));
+        const source = within(bytes, before, after);
+        const copy = source.slice();
+        const start = before.length;
+        const end = start + bytes.length;
+        assertEquals(outcome(() => readFlat(source, start)), expected);
+        assertEquals(
+          outcome(() => fast.decodeAt(source, start, end)),
+          expected,
+        );
+        assertEquals(outcome(() => fast.decode(bytes)), expected);
+        assertEquals(source, copy);
+      }),
+      { seed, numRuns: 3_000 },
+    );
+  },
+);
 
-Deno.test("readFlat() decodes any encoded record of scalars", () => {
+testSeeds("readFlat() decodes any encoded record of scalars", 1, (seed) => {
   const text = fc.string({ unit: "binary", maxLength: 60 });
   const value = fc.oneof(
     fc.constantFrom(null, true, false),
@@ -171,7 +183,7 @@ Deno.test("readFlat() decodes any encoded record of scalars", () => {
         assertEquals(readFlat(bytes, 0), record);
       }
     }),
-    { seed: 3, numRuns: 3_000 },
+    { seed, numRuns: 3_000 },
   );
   assert(flat > 1_000, `only ${flat} were flat`);
 });
@@ -187,75 +199,79 @@ Deno.test("readFlat() returns plain objects", () => {
   }
 });
 
-Deno.test("isFlat() accepts no bytes that the general scan refuses", () => {
-  // Mostly first bytes of maps, short strings and numbers.
-  const byte = fc.oneof(
-    { weight: 3, arbitrary: fc.nat(255) },
-    {
-      weight: 5,
-      arbitrary: fc.constantFrom(
-        ...[0x80, 0x81, 0x82, 0xa0, 0xa1, 0xa2, 0xa9, 0xc0, 0xcc, 0xcf, 0xd9],
-        ...[0xde, 0x00, 0x01, 0x5f, 0xe0, 0xef, 0xbb, 0xbf, 0xc4, 0xc1],
-      ),
-    },
-  );
-  const anything = fc.array(byte, { maxLength: 16 })
-    .map((bytes) => Uint8Array.from(bytes));
-  const vector = fc.constantFrom(...vectors)
-    .map(({ hex }) => Uint8Array.fromHex(hex));
-  const changed = fc.tuple(
-    fc.oneof({ weight: 4, arbitrary: flatMap }, {
-      weight: 1,
-      arbitrary: vector,
-    }),
-    fc.array(fc.tuple(fc.nat(), byte), { maxLength: 3 }),
-  ).map(([bytes, changes]) => {
-    const copy = bytes.slice();
-    for (const [at, byte] of changes) copy[at % (copy.length || 1)] = byte;
-    return copy;
-  });
-  const shift = fc.oneof(
-    { weight: 4, arbitrary: fc.constant(0) },
-    { weight: 1, arbitrary: fc.integer({ min: -3, max: 3 }) },
-    { weight: 1, arbitrary: fc.constantFrom(NaN, 0.5, Infinity, -Infinity) },
-  );
-  const around = fc.uint8Array({ maxLength: 3 });
-  let accepted = 0;
-  let refused = 0;
-  fc.assert(
-    fc.property(
-      fc.oneof(anything, changed),
-      around,
-      around,
-      shift,
-      shift,
-      (bytes, before, after, first, last) => {
-        const source = within(bytes, before, after);
-        const start = before.length + first;
-        const end = before.length + bytes.length + last;
-        if (!isFlat(source, start, end)) return void refused++;
-        accepted++;
-        assertEquals(scan(source, start, end, { ...DEFAULT_LIMITS }), 0);
-        // Accepted bytes must end exactly at the end of the range.
-        assertEquals(
-          details(readFlat(source, start)),
-          details(plain.decode(source.slice(start, end))),
-        );
+testSeeds(
+  "isFlat() accepts no bytes that the general scan refuses",
+  1,
+  (seed) => {
+    // Mostly first bytes of maps, short strings and numbers.
+    const byte = fc.oneof(
+      { weight: 3, arbitrary: fc.nat(255) },
+      {
+        weight: 5,
+        arbitrary: fc.constantFrom(
+          ...[0x80, 0x81, 0x82, 0xa0, 0xa1, 0xa2, 0xa9, 0xc0, 0xcc, 0xcf, 0xd9],
+          ...[0xde, 0x00, 0x01, 0x5f, 0xe0, 0xef, 0xbb, 0xbf, 0xc4, 0xc1],
+        ),
       },
-    ),
-    { seed: 4, numRuns: 30_000 },
-  );
-  assert(accepted > 3_000 && refused > 3_000, `${accepted}, ${refused}`);
-});
+    );
+    const anything = fc.array(byte, { maxLength: 16 })
+      .map((bytes) => Uint8Array.from(bytes));
+    const vector = fc.constantFrom(...vectors)
+      .map(({ hex }) => Uint8Array.fromHex(hex));
+    const changed = fc.tuple(
+      fc.oneof({ weight: 4, arbitrary: flatMap }, {
+        weight: 1,
+        arbitrary: vector,
+      }),
+      fc.array(fc.tuple(fc.nat(), byte), { maxLength: 3 }),
+    ).map(([bytes, changes]) => {
+      const copy = bytes.slice();
+      for (const [at, byte] of changes) copy[at % (copy.length || 1)] = byte;
+      return copy;
+    });
+    const shift = fc.oneof(
+      { weight: 4, arbitrary: fc.constant(0) },
+      { weight: 1, arbitrary: fc.integer({ min: -3, max: 3 }) },
+      { weight: 1, arbitrary: fc.constantFrom(NaN, 0.5, Infinity, -Infinity) },
+    );
+    const around = fc.uint8Array({ maxLength: 3 });
+    let accepted = 0;
+    let refused = 0;
+    fc.assert(
+      fc.property(
+        fc.oneof(anything, changed),
+        around,
+        around,
+        shift,
+        shift,
+        (bytes, before, after, first, last) => {
+          const source = within(bytes, before, after);
+          const start = before.length + first;
+          const end = before.length + bytes.length + last;
+          if (!isFlat(source, start, end)) return void refused++;
+          accepted++;
+          assertEquals(scan(source, start, end, { ...DEFAULT_LIMITS }), 0);
+          // Accepted bytes must end exactly at the end of the range.
+          assertEquals(
+            details(readFlat(source, start)),
+            details(plain.decode(source.slice(start, end))),
+          );
+        },
+      ),
+      { seed, numRuns: 30_000 },
+    );
+    assert(accepted > 3_000 && refused > 3_000, `${accepted}, ${refused}`);
+  },
+);
 
-Deno.test("isFlat() never reads past the end of its source", () => {
+testSeeds("isFlat() never reads past the end of its source", 1, (seed) => {
   fc.assert(
     fc.property(flatMap, fc.nat(), (bytes, cut) => {
       const source = bytes.subarray(0, cut % bytes.length);
       assert(!isFlat(source, 0, bytes.length));
       assert(!isFlat(source, 0, source.length));
     }),
-    { seed: 6, numRuns: 3_000 },
+    { seed, numRuns: 3_000 },
   );
 });
 
@@ -285,7 +301,7 @@ Deno.test("isFlat() refuses values that only begin like a flat map", () => {
   }
 });
 
-Deno.test("readFlat() distinguishes similar keys", () => {
+testSeeds("readFlat() distinguishes similar keys", 1, (seed) => {
   // Keys with the same length and the same first and last character, and keys whose
   // lengths differ by eight.
   const alike = [
@@ -304,7 +320,7 @@ Deno.test("readFlat() distinguishes similar keys", () => {
       assert(isFlat(bytes, 0, bytes.length));
       assertEquals(Object.entries(readFlat(bytes, 0)), Object.entries(record));
     }),
-    { seed: 5, numRuns: 2_000 },
+    { seed, numRuns: 2_000 },
   );
 });
 

@@ -2,6 +2,7 @@ import { assert, assertEquals, assertThrows } from "@std/assert";
 import * as fc from "fast-check";
 import { Packr } from "msgpackr/pack";
 import { Buffer } from "node:buffer";
+import { testSeeds } from "../tests/harness/seeds.ts";
 import { plainData } from "./suites/plain_data.ts";
 import { msgpack } from "./msgpack.ts";
 import { msgpackr } from "./msgpackr.ts";
@@ -14,7 +15,7 @@ Deno.test("msgpackr() and msgpack() have the same format", () => {
   assertEquals(msgpackr().name, msgpack().name);
 });
 
-Deno.test("msgpackr() and msgpack() decode each other's bytes", () => {
+testSeeds("msgpackr() and msgpack() decode each other's bytes", 1, (seed) => {
   const fast = msgpackr();
   const plain = msgpack();
   for (const { value } of vectors) {
@@ -25,20 +26,24 @@ Deno.test("msgpackr() and msgpack() decode each other's bytes", () => {
     assertEquals(plain.decode(fast.encode(value)), value);
     assertEquals(fast.decode(plain.encode(value)), value);
   });
-  fc.assert(property, { seed: 1, numRuns: 2000 });
+  fc.assert(property, { seed, numRuns: 2000 });
 });
 
-Deno.test("msgpackr() returns the bytes of the package that released nodes use", () => {
-  const released = new Packr({ useRecords: false });
-  const codec = msgpackr();
-  const property = fc.property(plainData(), (value) => {
-    const text = JSON.stringify(value, (_, field) => String(field));
-    // They differ in the replacement of unpaired surrogates.
-    fc.pre(text.isWellFormed());
-    assertEquals(codec.encode(value), new Uint8Array(released.pack(value)));
-  });
-  fc.assert(property, { seed: 4, numRuns: 500 });
-});
+testSeeds(
+  "msgpackr() returns the bytes of the package that released nodes use",
+  1,
+  (seed) => {
+    const released = new Packr({ useRecords: false });
+    const codec = msgpackr();
+    const property = fc.property(plainData(), (value) => {
+      const text = JSON.stringify(value, (_, field) => String(field));
+      // They differ in the replacement of unpaired surrogates.
+      fc.pre(text.isWellFormed());
+      assertEquals(codec.encode(value), new Uint8Array(released.pack(value)));
+    });
+    fc.assert(property, { seed, numRuns: 500 });
+  },
+);
 
 Deno.test("msgpackr() encodes texts and numbers at the limits of each header", () => {
   const codec = msgpackr();
@@ -57,28 +62,32 @@ Deno.test("msgpackr() encodes texts and numbers at the limits of each header", (
   }
 });
 
-Deno.test("msgpackr() and msgpack() decode any bytes to the same value, or both refuse them", () => {
-  const fast = msgpackr();
-  const plain = msgpack();
-  // Mostly headers and malformed UTF-8, so that many of them can be decoded.
-  const byte = fc.oneof(fc.nat(255), fc.integer({ min: 0x80, max: 0xbf }));
-  const text = fc.array(byte, { maxLength: 31 })
-    .map((bytes) => Uint8Array.of(0xa0 | bytes.length, ...bytes));
-  const longText = fc.array(byte, { minLength: 60, maxLength: 120 })
-    .map((bytes) => Uint8Array.of(0xd9, bytes.length, ...bytes));
-  const anything = fc.array(byte, { maxLength: 60 }).map((bytes) =>
-    Uint8Array.from(bytes)
-  );
-  fc.assert(
-    fc.property(fc.oneof(text, longText, anything), (bytes) => {
-      assertEquals(
-        outcome(() => fast.decode(bytes)),
-        outcome(() => plain.decode(bytes)),
-      );
-    }),
-    { seed: 2, numRuns: 20_000 },
-  );
-});
+testSeeds(
+  "msgpackr() and msgpack() decode any bytes to the same value, or both refuse them",
+  1,
+  (seed) => {
+    const fast = msgpackr();
+    const plain = msgpack();
+    // Mostly headers and malformed UTF-8, so that many of them can be decoded.
+    const byte = fc.oneof(fc.nat(255), fc.integer({ min: 0x80, max: 0xbf }));
+    const text = fc.array(byte, { maxLength: 31 })
+      .map((bytes) => Uint8Array.of(0xa0 | bytes.length, ...bytes));
+    const longText = fc.array(byte, { minLength: 60, maxLength: 120 })
+      .map((bytes) => Uint8Array.of(0xd9, bytes.length, ...bytes));
+    const anything = fc.array(byte, { maxLength: 60 }).map((bytes) =>
+      Uint8Array.from(bytes)
+    );
+    fc.assert(
+      fc.property(fc.oneof(text, longText, anything), (bytes) => {
+        assertEquals(
+          outcome(() => fast.decode(bytes)),
+          outcome(() => plain.decode(bytes)),
+        );
+      }),
+      { seed, numRuns: 20_000 },
+    );
+  },
+);
 
 Deno.test("msgpackr() decodes byte fields as plain views of the source", () => {
   const codec = msgpackr();
@@ -120,7 +129,7 @@ Deno.test("msgpackr().views counts the byte fields that share memory with their 
   }
 });
 
-Deno.test("msgpackr().views never counts too few", () => {
+testSeeds("msgpackr().views never counts too few", 1, (seed) => {
   const codec = msgpackr();
   const property = fc.property(plainData(), (value) => {
     const source = codec.encode(value);
@@ -128,7 +137,7 @@ Deno.test("msgpackr().views never counts too few", () => {
     const decoded = codec.decodeAt(source, 0, source.length);
     assertEquals(codec.views - before, countViews(decoded, source.buffer));
   });
-  fc.assert(property, { seed: 3, numRuns: 2_000 });
+  fc.assert(property, { seed, numRuns: 2_000 });
 });
 
 Deno.test("msgpackr() encodes a value of bytes with every size of header", () => {

@@ -5,6 +5,7 @@ import {
   assertThrows,
 } from "@std/assert";
 import fc from "fast-check";
+import { testSeeds } from "../tests/harness/seeds.ts";
 import { hex } from "./crypto.ts";
 import { Keyring } from "./keyring.ts";
 import { encodeSecret, parseSecret } from "./secret.ts";
@@ -77,22 +78,26 @@ Deno.test("a secret keeps its key in every form, and each byte of a long one cou
   ]);
 });
 
-Deno.test("parseSecret() returns 32 bytes or more for any text, or throws a TypeError", () => {
-  const unit = fc.constantFrom(...'0af/+-_=xZ \n"é');
-  fc.assert(
-    fc.property(
-      fc.string({ unit, maxLength: 90, size: "max" }),
-      fc.stringMatching(/^[\w+/]{40,70}$/),
-      (...texts) => {
-        for (const text of texts) {
-          try {
-            assert(parseSecret(text).length >= 32);
-          } catch (error) {
-            if (!(error instanceof TypeError)) throw error;
+testSeeds(
+  "parseSecret() returns 32 bytes or more for any text, or throws a TypeError",
+  1,
+  (seed) => {
+    const unit = fc.constantFrom(...'0af/+-_=xZ \n"é');
+    fc.assert(
+      fc.property(
+        fc.string({ unit, maxLength: 90, size: "max" }),
+        fc.stringMatching(/^[\w+/]{40,70}$/),
+        (...texts) => {
+          for (const text of texts) {
+            try {
+              assert(parseSecret(text).length >= 32);
+            } catch (error) {
+              if (!(error instanceof TypeError)) throw error;
+            }
           }
-        }
-      },
-    ),
-    { seed: 1, numRuns: 500 },
-  );
-});
+        },
+      ),
+      { seed, numRuns: 500 },
+    );
+  },
+);

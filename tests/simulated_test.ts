@@ -7,7 +7,7 @@ import {
   type TimedFault,
 } from "@devts/routing/testing";
 import { testScenario } from "./harness/scenario.ts";
-import { FROM, rounds } from "./harness/seeds.ts";
+import { rounds, testSeeds } from "./harness/seeds.ts";
 import { churn } from "./simulated/churn.ts";
 import { crash } from "./simulated/crash.ts";
 import { deliveries, leaving } from "./simulated/deliveries.ts";
@@ -105,9 +105,11 @@ for (const router of ["peer", "hop"]) {
 }
 
 for (const [name, { make, relays }] of Object.entries(ROUTERS)) {
-  Deno.test(`an interrupted stream is complete or fails at both ends, ${name}Router()`, async () => {
-    for (const cut of CUTS) {
-      for (let seed = FROM; seed < FROM + rounds(1); seed++) {
+  testSeeds(
+    `an interrupted stream is complete or fails at both ends, ${name}Router()`,
+    1,
+    async (seed) => {
+      for (const cut of CUTS) {
         const options = { seed, cut, router: make, relayed: relays };
         try {
           await cutTransfer(options);
@@ -115,30 +117,35 @@ for (const [name, { make, relays }] of Object.entries(ROUTERS)) {
           throw new Error(`With seed ${seed}, ${cut}`, { cause: error });
         }
       }
-    }
-  });
+    },
+  );
 }
 
 for (const [name, part] of Object.entries(ROUTERS)) {
-  Deno.test(`a cluster recovers from a neighbour that forged packets, ${name}Router()`, () => {
-    for (let seed = FROM; seed < FROM + rounds(1); seed++) {
+  testSeeds(
+    `a cluster recovers from a neighbour that forged packets, ${name}Router()`,
+    1,
+    (seed) => {
       attackNeighbour(part, seed, isLong ? 100_000 : 10_000);
-    }
-  });
+    },
+  );
 }
 
 for (const level of ["quorum", "all"] as const) {
   for (const isStored of [true, false]) {
     const where = isStored ? "on disks" : "in memory";
-    Deno.test(`writes acknowledged at ${level} survive faults, ${where}`, async () => {
-      const options = { level, isStored };
-      const seeds = rounds(5) === 1 ? { seed: FROM } : { seeds: rounds(5) };
-      const report = await simulateStore(
-        { ...faultsOf(options), ...seeds },
-        storeScenario(options),
-      );
-      if (report.failure !== null) throw new Error(`${report}`);
-    });
+    testSeeds(
+      `writes acknowledged at ${level} survive faults, ${where}`,
+      5,
+      async (seed) => {
+        const options = { level, isStored };
+        const report = await simulateStore(
+          { ...faultsOf(options), seed },
+          storeScenario(options),
+        );
+        if (report.failure !== null) throw new Error(`${report}`);
+      },
+    );
   }
 }
 

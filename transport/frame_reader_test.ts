@@ -7,6 +7,7 @@ import {
   assertStringIncludes,
 } from "@std/assert";
 import fc from "fast-check";
+import { testSeeds } from "../tests/harness/seeds.ts";
 import {
   assertSame,
   cutUp,
@@ -40,53 +41,65 @@ Deno.test("frame() returns the same messages however the bytes are split", async
   }
 });
 
-Deno.test("frame() returns arbitrary messages, split anywhere, with writes of any length", async () => {
-  const message = fc.uint8Array({ maxLength: 20 * KIB });
-  await fc.assert(
-    fc.asyncProperty(
-      fc.array(message, { maxLength: 8 }),
-      fc.integer({ min: 1, max: 9 * KIB }),
-      fc.integer({ min: 1, max: 9 * KIB }),
-      async (messages, maxWrite, cut) => {
-        const out = new TestStream();
-        out.maxWrite = maxWrite;
-        await using sender = frame(out, { remote: REMOTE });
-        for (const message of messages) await sender.send(message);
-        await sender.close();
-        const bytes = join(...out.written);
-        const chunks: Uint8Array[] = [];
-        for (let start = 0; start < bytes.length; start += cut) {
-          chunks.push(bytes.slice(start, start + cut));
-        }
-        await using receiver = frame(new TestStream(...chunks), {
-          remote: REMOTE,
-        });
-        assertEquals(await Array.fromAsync(receiver), messages);
-      },
-    ),
-    { numRuns: 50, seed: 1 },
-  );
-});
+testSeeds(
+  "frame() returns arbitrary messages, split anywhere, with writes of any length",
+  1,
+  async (seed) => {
+    const message = fc.uint8Array({ maxLength: 20 * KIB });
+    await fc.assert(
+      fc.asyncProperty(
+        fc.array(message, { maxLength: 8 }),
+        fc.integer({ min: 1, max: 9 * KIB }),
+        fc.integer({ min: 1, max: 9 * KIB }),
+        async (messages, maxWrite, cut) => {
+          const out = new TestStream();
+          out.maxWrite = maxWrite;
+          await using sender = frame(out, { remote: REMOTE });
+          for (const message of messages) await sender.send(message);
+          await sender.close();
+          const bytes = join(...out.written);
+          const chunks: Uint8Array[] = [];
+          for (let start = 0; start < bytes.length; start += cut) {
+            chunks.push(bytes.slice(start, start + cut));
+          }
+          await using receiver = frame(new TestStream(...chunks), {
+            remote: REMOTE,
+          });
+          assertEquals(await Array.fromAsync(receiver), messages);
+        },
+      ),
+      { seed, numRuns: 50 },
+    );
+  },
+);
 
-Deno.test("frame() returns a message, null or a ConnectionError for arbitrary bytes", async () => {
-  await fc.assert(
-    fc.asyncProperty(
-      fc.array(fc.uint8Array({ minLength: 1, maxLength: 40 })),
-      async (chunks) => {
-        await using connection = frame(new TestStream(...chunks), {
-          remote: REMOTE,
-          maxMessage: 64,
-        });
-        try {
-          for await (const message of connection) assert(message.length <= 64);
-        } catch (error) {
-          assertInstanceOf(error, ConnectionError);
-        }
-      },
-    ),
-    { numRuns: Number(Deno.env.get("SEEDS") ?? 100), seed: 2 },
-  );
-});
+testSeeds(
+  "frame() returns a message, null or a ConnectionError for arbitrary bytes",
+  1,
+  async (seed) => {
+    await fc.assert(
+      fc.asyncProperty(
+        fc.array(fc.uint8Array({ minLength: 1, maxLength: 40 })),
+        async (chunks) => {
+          await using connection = frame(new TestStream(...chunks), {
+            remote: REMOTE,
+            maxMessage: 64,
+          });
+          try {
+            for await (const message of connection) {
+              assert(
+                message.length <= 64,
+              );
+            }
+          } catch (error) {
+            assertInstanceOf(error, ConnectionError);
+          }
+        },
+      ),
+      { seed, numRuns: 100 },
+    );
+  },
+);
 
 Deno.test("frame() refuses a length over the limit when the header arrives", async () => {
   for (const size of [1025, 0x7fffffff, 0x80000000, 0xffffffff]) {
@@ -224,64 +237,74 @@ Deno.test("frame().keep() does nothing if no message was lent", async () => {
   assertEquals(stream.readSizes, [2 * KIB, 2 * KIB]);
 });
 
-Deno.test("frame() never changes messages that were kept or received", async () => {
-  const step = fc.record({
-    size: fc.oneof(
-      { weight: 6, arbitrary: fc.nat(300) },
-      { weight: 3, arbitrary: fc.nat(20 * KIB) },
-      { weight: 1, arbitrary: fc.integer({ min: 200, max: 300 }) },
-    ),
-    how: fc.constantFrom("receive", "borrow", "keep", "spoil"),
-  });
-  const cut = fc.oneof(fc.integer({ min: 1, max: 500 }), fc.constant(100_000));
-  let lentMemory = 0;
-  await fc.assert(
-    fc.asyncProperty(
-      fc.array(step, { minLength: 1, maxLength: 60 }),
-      fc.array(cut, { minLength: 1, maxLength: 10 }),
-      async (steps, cuts) => {
-        // Some messages of 200 to 300 KiB, near the size of a read buffer.
-        const messages = steps.map(({ size, how }, index) =>
-          noise(index, how === "keep" && index % 16 === 15 ? size * KIB : size)
-        );
-        const bytes = joined(messages.map(framed));
-        const stream = new TestStream(...cutUp(bytes, cuts));
-        await using connection = frame(stream, { remote: REMOTE });
-        const kept: { index: number; bytes: Uint8Array }[] = [];
-        const buffers = new Set<ArrayBufferLike>();
-        for (const [index, { how }] of steps.entries()) {
-          const expected = messages[index] ?? filled(0, 0);
-          const got = await (how === "receive"
-            ? connection.receive()
-            : connection.borrow());
-          assertSame(got, expected, `message ${index}, ${how}`);
-          if (got === null) {
-            return;
-          }
-          if (how === "keep") {
-            connection.keep();
-          }
-          if (how === "receive" || how === "keep") {
-            kept.push({ index, bytes: got });
-          } else {
-            buffers.add(got.buffer);
-            // The borrower may overwrite the message, but nothing else.
-            if (how === "spoil") {
-              got.fill(0xee);
+testSeeds(
+  "frame() never changes messages that were kept or received",
+  1,
+  async (seed) => {
+    const step = fc.record({
+      size: fc.oneof(
+        { weight: 6, arbitrary: fc.nat(300) },
+        { weight: 3, arbitrary: fc.nat(20 * KIB) },
+        { weight: 1, arbitrary: fc.integer({ min: 200, max: 300 }) },
+      ),
+      how: fc.constantFrom("receive", "borrow", "keep", "spoil"),
+    });
+    const cut = fc.oneof(
+      fc.integer({ min: 1, max: 500 }),
+      fc.constant(100_000),
+    );
+    let lentMemory = 0;
+    await fc.assert(
+      fc.asyncProperty(
+        fc.array(step, { minLength: 1, maxLength: 60 }),
+        fc.array(cut, { minLength: 1, maxLength: 10 }),
+        async (steps, cuts) => {
+          // Some messages of 200 to 300 KiB, near the size of a read buffer.
+          const messages = steps.map(({ size, how }, index) =>
+            noise(
+              index,
+              how === "keep" && index % 16 === 15 ? size * KIB : size,
+            )
+          );
+          const bytes = joined(messages.map(framed));
+          const stream = new TestStream(...cutUp(bytes, cuts));
+          await using connection = frame(stream, { remote: REMOTE });
+          const kept: { index: number; bytes: Uint8Array }[] = [];
+          const buffers = new Set<ArrayBufferLike>();
+          for (const [index, { how }] of steps.entries()) {
+            const expected = messages[index] ?? filled(0, 0);
+            const got = await (how === "receive"
+              ? connection.receive()
+              : connection.borrow());
+            assertSame(got, expected, `message ${index}, ${how}`);
+            if (got === null) {
+              return;
+            }
+            if (how === "keep") {
+              connection.keep();
+            }
+            if (how === "receive" || how === "keep") {
+              kept.push({ index, bytes: got });
+            } else {
+              buffers.add(got.buffer);
+              // The borrower may overwrite the message, but nothing else.
+              if (how === "spoil") {
+                got.fill(0xee);
+              }
             }
           }
-        }
-        assertEquals(await connection.borrow(), null);
-        for (const { index, bytes } of kept) {
-          assertSame(bytes, messages[index] ?? filled(0, 0), `kept ${index}`);
-        }
-        lentMemory += steps.length - buffers.size;
-      },
-    ),
-    { numRuns: Number(Deno.env.get("SEEDS") ?? 100), seed: 3 },
-  );
-  assert(lentMemory > 0, "no buffer was reused");
-});
+          assertEquals(await connection.borrow(), null);
+          for (const { index, bytes } of kept) {
+            assertSame(bytes, messages[index] ?? filled(0, 0), `kept ${index}`);
+          }
+          lentMemory += steps.length - buffers.size;
+        },
+      ),
+      { seed, numRuns: 100 },
+    );
+    assert(lentMemory > 0, "no buffer was reused");
+  },
+);
 
 Deno.test("frame() isolates messages from changes to kept bytes", async () => {
   const messages = Array.from({ length: 50 }, (_, i) => noise(i, 100 * i));

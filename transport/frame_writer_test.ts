@@ -5,6 +5,7 @@ import {
   assertStrictEquals,
 } from "@std/assert";
 import fc from "fast-check";
+import { testSeeds } from "../tests/harness/seeds.ts";
 import {
   assertSame,
   filled,
@@ -375,122 +376,130 @@ interface Pace {
   readonly ticks: number;
 }
 
-Deno.test("frame() sends arbitrary messages in order, and does not use their memory after done", async () => {
-  const size = fc.oneof(
-    { weight: 5, arbitrary: fc.nat(100) },
-    { weight: 3, arbitrary: fc.nat(5_000) },
-    { weight: 2, arbitrary: fc.nat(70_000) },
-    { weight: 1, arbitrary: fc.nat(600_000) },
-  );
-  const step = fc.record({
-    size,
-    how: fc.constantFrom("send", "behind", "behind", "apart"),
-    // Mostly without a pause; sometimes long enough for the queue to empty.
-    pause: fc.oneof(
-      { weight: 4, arbitrary: fc.constant(0) },
-      { weight: 1, arbitrary: fc.nat(40) },
-    ),
-  });
-  const pace = fc.record({
-    most: fc.oneof(
-      fc.constant(Infinity),
-      fc.integer({ min: 1_000, max: 300_000 }),
-    ),
-    ticks: fc.nat(5),
-  });
-  await fc.assert(
-    fc.asyncProperty(
-      fc.array(step, { minLength: 1, maxLength: 60 }),
-      fc.array(pace, { minLength: 1, maxLength: 8 }),
-      async (steps, paces) => {
-        const stream = new SlowStream(paces);
-        const connection = frame(stream, { remote: REMOTE });
-        const messages = steps.map(({ size }, index) => noise(index, size));
-        const memory = joined(messages.map(framed));
-        const late: number[] = [];
-        let start = 0;
-        for (const [index, { how, pause }] of steps.entries()) {
-          const message = messages[index] ?? filled(0, 0);
-          const end = start + 4 + message.length;
-          const inPlace = how === "behind"
-            ? memory.subarray(start, end)
-            : framed(message);
-          let atOnce = true;
-          let calls = 0;
-          const done = (): void => {
-            assertEquals(++calls, 1);
-            if (!atOnce) {
-              assert(
-                end <= stream.left,
-                "done was called before the frame was written",
-              );
-              assert(end > stream.leftBefore, "done was called too late");
-              late.push(index);
-            }
-            inPlace.fill(0xee);
-          };
-          if (how === "send") {
-            connection.send(message);
-            message.fill(0xee);
-          } else connection.sendFrame(inPlace, done);
-          atOnce = false;
-          start = end;
-          await ticks(pause);
-        }
-        await connection.close();
-        assert(!stream.changed, "bytes changed while they were written");
-        const expected = steps.map(({ size }, index) =>
-          framed(noise(index, size))
-        );
-        assertSame(joined(stream.written), joined(expected));
-        assertEquals(late, late.toSorted((a, b) => a - b));
-        const [first] = steps;
-        if (first?.how !== "send") assertEquals(late[0], 0);
-        for (const [index, { how, size }] of steps.entries()) {
-          if (how === "apart" && size >= 4_096) assert(late.includes(index));
-        }
-      },
-    ),
-    { numRuns: Number(Deno.env.get("SEEDS") ?? 25), seed: 4 },
-  );
-});
-
-Deno.test("frame() reuses a copy buffer only after it was written", async () => {
-  // Long frames, which are not copied, separate the copied ones.
-  const step = fc.oneof(
-    { weight: 5, arbitrary: fc.nat(3_000) },
-    { weight: 1, arbitrary: fc.nat(9_000) },
-    { weight: 4, arbitrary: fc.constant("apart" as const) },
-  );
-  await fc.assert(
-    fc.asyncProperty(
-      fc.array(step, { minLength: 100, maxLength: 300 }),
-      fc.array(
-        fc.record({
-          most: fc.integer({ min: 3_000, max: 90_000 }),
-          ticks: fc.integer({ min: 1, max: 30 }),
-        }),
-        { minLength: 1, maxLength: 5 },
+testSeeds(
+  "frame() sends arbitrary messages in order, and does not use their memory after done",
+  1,
+  async (seed) => {
+    const size = fc.oneof(
+      { weight: 5, arbitrary: fc.nat(100) },
+      { weight: 3, arbitrary: fc.nat(5_000) },
+      { weight: 2, arbitrary: fc.nat(70_000) },
+      { weight: 1, arbitrary: fc.nat(600_000) },
+    );
+    const step = fc.record({
+      size,
+      how: fc.constantFrom("send", "behind", "behind", "apart"),
+      // Mostly without a pause; sometimes long enough for the queue to empty.
+      pause: fc.oneof(
+        { weight: 4, arbitrary: fc.constant(0) },
+        { weight: 1, arbitrary: fc.nat(40) },
       ),
-      async (steps, paces) => {
-        const stream = new SlowStream(paces);
-        const connection = frame(stream, {
-          remote: REMOTE,
-          highWaterMark: 30_000,
-        });
-        const messages = steps.map((step, index) =>
-          noise(index, step === "apart" ? 4_096 : step)
-        );
-        for (const [index, message] of messages.entries()) {
-          await (steps[index] === "apart"
-            ? connection.sendFrame(framed(message))
-            : connection.send(message));
-        }
-        await connection.close();
-        assert(!stream.changed, "bytes changed while they were written");
-        assertSame(joined(stream.written), joined(messages.map(framed)));
-      },
-    ),
-    { numRuns: Number(Deno.env.get("SEEDS") ?? 20), seed: 5 },
-  );
-});
+    });
+    const pace = fc.record({
+      most: fc.oneof(
+        fc.constant(Infinity),
+        fc.integer({ min: 1_000, max: 300_000 }),
+      ),
+      ticks: fc.nat(5),
+    });
+    await fc.assert(
+      fc.asyncProperty(
+        fc.array(step, { minLength: 1, maxLength: 60 }),
+        fc.array(pace, { minLength: 1, maxLength: 8 }),
+        async (steps, paces) => {
+          const stream = new SlowStream(paces);
+          const connection = frame(stream, { remote: REMOTE });
+          const messages = steps.map(({ size }, index) => noise(index, size));
+          const memory = joined(messages.map(framed));
+          const late: number[] = [];
+          let start = 0;
+          for (const [index, { how, pause }] of steps.entries()) {
+            const message = messages[index] ?? filled(0, 0);
+            const end = start + 4 + message.length;
+            const inPlace = how === "behind"
+              ? memory.subarray(start, end)
+              : framed(message);
+            let atOnce = true;
+            let calls = 0;
+            const done = (): void => {
+              assertEquals(++calls, 1);
+              if (!atOnce) {
+                assert(
+                  end <= stream.left,
+                  "done was called before the frame was written",
+                );
+                assert(end > stream.leftBefore, "done was called too late");
+                late.push(index);
+              }
+              inPlace.fill(0xee);
+            };
+            if (how === "send") {
+              connection.send(message);
+              message.fill(0xee);
+            } else connection.sendFrame(inPlace, done);
+            atOnce = false;
+            start = end;
+            await ticks(pause);
+          }
+          await connection.close();
+          assert(!stream.changed, "bytes changed while they were written");
+          const expected = steps.map(({ size }, index) =>
+            framed(noise(index, size))
+          );
+          assertSame(joined(stream.written), joined(expected));
+          assertEquals(late, late.toSorted((a, b) => a - b));
+          const [first] = steps;
+          if (first?.how !== "send") assertEquals(late[0], 0);
+          for (const [index, { how, size }] of steps.entries()) {
+            if (how === "apart" && size >= 4_096) assert(late.includes(index));
+          }
+        },
+      ),
+      { seed, numRuns: 25 },
+    );
+  },
+);
+
+testSeeds(
+  "frame() reuses a copy buffer only after it was written",
+  1,
+  async (seed) => {
+    // Long frames, which are not copied, separate the copied ones.
+    const step = fc.oneof(
+      { weight: 5, arbitrary: fc.nat(3_000) },
+      { weight: 1, arbitrary: fc.nat(9_000) },
+      { weight: 4, arbitrary: fc.constant("apart" as const) },
+    );
+    await fc.assert(
+      fc.asyncProperty(
+        fc.array(step, { minLength: 100, maxLength: 300 }),
+        fc.array(
+          fc.record({
+            most: fc.integer({ min: 3_000, max: 90_000 }),
+            ticks: fc.integer({ min: 1, max: 30 }),
+          }),
+          { minLength: 1, maxLength: 5 },
+        ),
+        async (steps, paces) => {
+          const stream = new SlowStream(paces);
+          const connection = frame(stream, {
+            remote: REMOTE,
+            highWaterMark: 30_000,
+          });
+          const messages = steps.map((step, index) =>
+            noise(index, step === "apart" ? 4_096 : step)
+          );
+          for (const [index, message] of messages.entries()) {
+            await (steps[index] === "apart"
+              ? connection.sendFrame(framed(message))
+              : connection.send(message));
+          }
+          await connection.close();
+          assert(!stream.changed, "bytes changed while they were written");
+          assertSame(joined(stream.written), joined(messages.map(framed)));
+        },
+      ),
+      { seed, numRuns: 20 },
+    );
+  },
+);

@@ -20,7 +20,7 @@ import {
   createResumableStreamContext,
   type ResumableStreamContext,
 } from "resumable-stream/generic";
-import { FROM, rounds } from "../../tests/harness/seeds.ts";
+import { testSeeds } from "../../tests/harness/seeds.ts";
 
 const silent: Logger = { debug() {}, info() {}, warn() {}, error() {} };
 
@@ -173,14 +173,16 @@ async function counts(seed: number): Promise<number[][]> {
   return results;
 }
 
-Deno.test("incr() returns 1 on one node, if all call it at the same time", async () => {
-  for (let seed = FROM; seed < FROM + rounds(5); seed++) {
+testSeeds(
+  "incr() returns 1 on one node, if all call it at the same time",
+  5,
+  async (seed) => {
     for (const result of await counts(seed)) {
       const sorted = result.toSorted((a, b) => a - b);
-      assertEquals(sorted, [1, 2, 3, 4, 5, 6, 7, 8], `SEEDS=1 FROM=${seed}`);
+      assertEquals(sorted, [1, 2, 3, 4, 5, 6, 7, 8]);
     }
-  }
-});
+  },
+);
 
 Deno.test("one node produces a stream that all ask for at the same time", async () => {
   const all = await servers(memory(), "c", "a", "e", "b", "d");

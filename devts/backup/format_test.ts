@@ -2,6 +2,7 @@ import { assert, assertEquals, assertRejects } from "@std/assert";
 import { Buffer } from "node:buffer";
 import { crc32 } from "node:zlib";
 import fc from "fast-check";
+import { testSeeds } from "../../tests/harness/seeds.ts";
 import { MemoryFile } from "./_memory_file.ts";
 import {
   BackupEncoder,
@@ -18,10 +19,7 @@ interface Backup {
   readonly trailer: Trailer;
 }
 
-const RUNS = {
-  seed: Number(Deno.env.get("FROM") || 1),
-  numRuns: Number(Deno.env.get("SEEDS") || 400),
-};
+const CASES = 400;
 const START = MAGIC.length + 2;
 
 const SAMPLE: Backup = {
@@ -155,79 +153,99 @@ Deno.test("format 2 is read and written as it is specified", async () => {
   });
 });
 
-Deno.test("a backup is read as it was written", () =>
+testSeeds("a backup is read as it was written", 1, (seed) =>
   fc.assert(
     fc.asyncProperty(anyBackup, async (backup) => {
       const bytes = joined(piecesOf(backup));
       assertEquals(await parse(bytes), backup);
       assertEquals(resealed(bytes.slice()), bytes);
     }),
-    RUNS,
+    { seed, numRuns: CASES },
   ));
 
-Deno.test("a file that is cut, extended, or changed in any byte is refused", () =>
-  fc.assert(
-    fc.asyncProperty(
-      anyBackup,
-      fc.nat(),
-      fc.integer({ min: 1, max: 255 }),
-      async (backup, n, mask) => {
-        const bytes = joined(piecesOf(backup));
-        const at = n % bytes.length;
-        await assertRejects(
-          () => parse(bytes.subarray(0, at)),
-          SyntaxError,
-          at === 0 ? "empty" : "truncated",
-        );
-        await assertRejects(
-          () => parse(Uint8Array.of(...bytes, mask)),
-          SyntaxError,
-          "damaged",
-        );
-        await assertRejects(
-          () => parse(bytes.with(at, (bytes[at] ?? 0) ^ mask)),
-          SyntaxError,
-        );
-      },
+testSeeds(
+  "a file that is cut, extended, or changed in any byte is refused",
+  1,
+  (seed) =>
+    fc.assert(
+      fc.asyncProperty(
+        anyBackup,
+        fc.nat(),
+        fc.integer({ min: 1, max: 255 }),
+        async (backup, n, mask) => {
+          const bytes = joined(piecesOf(backup));
+          const at = n % bytes.length;
+          await assertRejects(
+            () => parse(bytes.subarray(0, at)),
+            SyntaxError,
+            at === 0 ? "empty" : "truncated",
+          );
+          await assertRejects(
+            () => parse(Uint8Array.of(...bytes, mask)),
+            SyntaxError,
+            "damaged",
+          );
+          await assertRejects(
+            () => parse(bytes.with(at, (bytes[at] ?? 0) ^ mask)),
+            SyntaxError,
+          );
+        },
+      ),
+      { seed, numRuns: CASES },
     ),
-    RUNS,
-  ));
+);
 
-Deno.test("a file with a missing, repeated or moved block is refused", () =>
-  fc.assert(
-    fc.asyncProperty(anyBackup, fc.nat(), async (backup, n) => {
-      const pieces = piecesOf(backup);
-      const at = n % (pieces.length - 1);
-      const [one, next] = pieces.slice(at);
-      assert(one && next);
-      for (const changed of [[next], [one, one, next], [next, one]]) {
-        await assertRejects(
-          () => parse(joined(pieces.toSpliced(at, 2, ...changed))),
-          SyntaxError,
-        );
-      }
-    }),
-    RUNS,
-  ));
-
-Deno.test("malformed contents with the right checksums cause a SyntaxError at worst", () =>
-  fc.assert(
-    fc.asyncProperty(
-      anyBackup,
-      fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 3 }),
-      async (backup, changes) => {
-        const bytes = joined(piecesOf(backup));
-        for (
-          const [n, byte] of changes
-        ) bytes[START + n % (bytes.length - START)] = byte;
-        const result = await parse(resealed(bytes)).catch((error: unknown) =>
-          assert(error instanceof SyntaxError, String(error))
-        );
-        if (result) assertEquals(await parse(joined(piecesOf(result))), result);
-      },
+testSeeds(
+  "a file with a missing, repeated or moved block is refused",
+  1,
+  (seed) =>
+    fc.assert(
+      fc.asyncProperty(anyBackup, fc.nat(), async (backup, n) => {
+        const pieces = piecesOf(backup);
+        const at = n % (pieces.length - 1);
+        const [one, next] = pieces.slice(at);
+        assert(one && next);
+        for (const changed of [[next], [one, one, next], [next, one]]) {
+          await assertRejects(
+            () => parse(joined(pieces.toSpliced(at, 2, ...changed))),
+            SyntaxError,
+          );
+        }
+      }),
+      { seed, numRuns: CASES },
     ),
-    RUNS,
-  ));
+);
+
+testSeeds(
+  "malformed contents with the right checksums cause a SyntaxError at worst",
+  1,
+  (seed) =>
+    fc.assert(
+      fc.asyncProperty(
+        anyBackup,
+        fc.array(fc.tuple(fc.nat(), fc.nat(255)), {
+          minLength: 1,
+          maxLength: 3,
+        }),
+        async (backup, changes) => {
+          const bytes = joined(piecesOf(backup));
+          for (
+            const [n, byte] of changes
+          ) bytes[START + n % (bytes.length - START)] = byte;
+          const result = await parse(resealed(bytes)).catch((error: unknown) =>
+            assert(error instanceof SyntaxError, String(error))
+          );
+          if (result) {
+            assertEquals(
+              await parse(joined(piecesOf(result))),
+              result,
+            );
+          }
+        },
+      ),
+      { seed, numRuns: CASES },
+    ),
+);
 
 Deno.test("other files are refused with their cause", async () => {
   const later = Uint8Array.fromHex(FORMAT_1).with(START - 1, 3);

@@ -1,9 +1,10 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import fc from "fast-check";
+import { testSeeds } from "../../tests/harness/seeds.ts";
 import { UsageError } from "./arguments.ts";
 import { placeOf, positionOf, type Surroundings } from "./places.ts";
 
-const RUNS = { seed: 1, numRuns: Number(Deno.env.get("SEEDS") || 1_000) };
+const CASES = 1_000;
 const now = Date.UTC(2027, 1, 1);
 const NEW_YORK: Surroundings = { now, isUtc: () => false, warn: () => {} };
 const TIMES = fc.integer({ min: 86_400_000, max: now });
@@ -49,7 +50,7 @@ Deno.test("an ambiguous or impossible place is refused with the reason", () => {
   }
 });
 
-Deno.test("any time is the same in each zone and spelling", () => {
+testSeeds("any time is the same in each zone and spelling", 1, (seed) => {
   fc.assert(
     fc.property(
       TIMES,
@@ -66,46 +67,60 @@ Deno.test("any time is the same in each zone and spelling", () => {
         assertEquals(placeOf(text, NEW_YORK), { time });
       },
     ),
-    RUNS,
+    { seed, numRuns: CASES },
   );
 });
 
-Deno.test("without a zone, a date is read as UTC with a warning, and so is a time where local time is UTC", () => {
-  fc.assert(
-    fc.property(TIMES, fc.constantFrom(10, 16, 19, 23), (time, length) => {
-      const text = new Date(time).toISOString().slice(0, length);
-      const isDate = length === 10;
-      if (!isDate) {
-        assertThrows(() => placeOf(text, NEW_YORK), UsageError, "no time zone");
-      }
-      const warnings: string[] = [];
-      const warn = (line: string): void => void warnings.push(line);
-      assertEquals(placeOf(text, { now, isUtc: () => !isDate, warn }), {
-        time: Date.parse(isDate ? text : `${text}Z`),
-      });
-      assertEquals(warnings.length, 1);
-    }),
-    RUNS,
-  );
-});
+testSeeds(
+  "without a zone, a date is read as UTC with a warning, and so is a time where local time is UTC",
+  1,
+  (seed) => {
+    fc.assert(
+      fc.property(TIMES, fc.constantFrom(10, 16, 19, 23), (time, length) => {
+        const text = new Date(time).toISOString().slice(0, length);
+        const isDate = length === 10;
+        if (!isDate) {
+          assertThrows(
+            () => placeOf(text, NEW_YORK),
+            UsageError,
+            "no time zone",
+          );
+        }
+        const warnings: string[] = [];
+        const warn = (line: string): void => void warnings.push(line);
+        assertEquals(placeOf(text, { now, isUtc: () => !isDate, warn }), {
+          time: Date.parse(isDate ? text : `${text}Z`),
+        });
+        assertEquals(warnings.length, 1);
+      }),
+      { seed, numRuns: CASES },
+    );
+  },
+);
 
-Deno.test("any text is refused, or is a position or a time that has passed", () => {
-  const pieces = fc.constantFrom(
-    ..."0 7 999999999 2027-01-31 2028-01-01 T 12:00 Z + - . h w".split(" "),
-    ...[" ", " ago"],
-  );
-  fc.assert(
-    fc.property(fc.array(pieces, { maxLength: 5 }), (parts) => {
-      let place;
-      try {
-        place = placeOf(parts.join(""), NEW_YORK);
-      } catch (error) {
-        return assert(error instanceof UsageError);
-      }
-      if (typeof place !== "object") return assert(Number.isSafeInteger(place));
-      assert(Number.isInteger(place.time));
-      assert(place.time >= 0 && place.time <= now);
-    }),
-    RUNS,
-  );
-});
+testSeeds(
+  "any text is refused, or is a position or a time that has passed",
+  1,
+  (seed) => {
+    const pieces = fc.constantFrom(
+      ..."0 7 999999999 2027-01-31 2028-01-01 T 12:00 Z + - . h w".split(" "),
+      ...[" ", " ago"],
+    );
+    fc.assert(
+      fc.property(fc.array(pieces, { maxLength: 5 }), (parts) => {
+        let place;
+        try {
+          place = placeOf(parts.join(""), NEW_YORK);
+        } catch (error) {
+          return assert(error instanceof UsageError);
+        }
+        if (typeof place !== "object") {
+          return assert(Number.isSafeInteger(place));
+        }
+        assert(Number.isInteger(place.time));
+        assert(place.time >= 0 && place.time <= now);
+      }),
+      { seed, numRuns: CASES },
+    );
+  },
+);

@@ -1,11 +1,12 @@
 import { Buffer } from "node:buffer";
 import { assertEquals, assertThrows } from "@std/assert";
 import fc from "fast-check";
+import { testSeeds } from "../../tests/harness/seeds.ts";
 import { UsageError } from "./arguments.ts";
 import { decodeInput } from "./input.ts";
 import { dataOf, eventDataOf } from "./values.ts";
 
-const RUNS = { seed: 1, numRuns: Number(Deno.env.get("SEEDS") || 500) };
+const CASES = 500;
 const PARSERS = fc.constantFrom(dataOf, eventDataOf);
 const TEXTS = fc.string({ unit: "grapheme" });
 const LEAVES = fc.oneof(TEXTS, fc.integer(), fc.boolean(), fc.constant(null));
@@ -22,61 +23,73 @@ const ENCODERS = fc.constantFrom<(text: string) => Uint8Array>(
 );
 const LINE_ENDS = fc.constantFrom("", "\n", "\r\n", "\r\n\r\n");
 
-Deno.test("any JSON and any word is the same in each encoding, with any line ends", () => {
-  const saved = fc.oneof(
-    fc.tuple(fc.oneof(LEAVES, RECORDS), fc.nat(2)).map(([value, indent]) => ({
-      value,
-      text: JSON.stringify(value, null, indent).replaceAll("\n", "\r\n"),
-    })),
-    fc.stringMatching(/^x[a-zé€ ]*$/).map((text) => ({ value: text, text })),
-  );
-  fc.assert(
-    fc.property(
-      saved,
-      ENCODERS,
-      LINE_ENDS,
-      PARSERS,
-      ({ value, text }, encode, end, parse) => {
-        assertEquals(parse(decodeInput(encode(text + end), "it")), value);
-        assertEquals(parse(`\uFEFF${text}`), value);
-      },
-    ),
-    RUNS,
-  );
-});
+testSeeds(
+  "any JSON and any word is the same in each encoding, with any line ends",
+  1,
+  (seed) => {
+    const saved = fc.oneof(
+      fc.tuple(fc.oneof(LEAVES, RECORDS), fc.nat(2)).map(([value, indent]) => ({
+        value,
+        text: JSON.stringify(value, null, indent).replaceAll("\n", "\r\n"),
+      })),
+      fc.stringMatching(/^x[a-zé€ ]*$/).map((text) => ({ value: text, text })),
+    );
+    fc.assert(
+      fc.property(
+        saved,
+        ENCODERS,
+        LINE_ENDS,
+        PARSERS,
+        ({ value, text }, encode, end, parse) => {
+          assertEquals(parse(decodeInput(encode(text + end), "it")), value);
+          assertEquals(parse(`\uFEFF${text}`), value);
+        },
+      ),
+      { seed, numRuns: CASES },
+    );
+  },
+);
 
-Deno.test("no truncated object, and no sequence of objects, becomes a string", () => {
-  fc.assert(
-    fc.property(RECORDS, fc.nat(), PARSERS, (value, at, parse) => {
-      const text = JSON.stringify(value);
-      const part = text.slice(0, 2 + at % (text.length - 2));
-      assertThrows(() => parse(part), UsageError, "no valid JSON");
-      assertThrows(() => parse(`${text}\n${text}`), UsageError, "more lines");
-    }),
-    RUNS,
-  );
-});
+testSeeds(
+  "no truncated object, and no sequence of objects, becomes a string",
+  1,
+  (seed) => {
+    fc.assert(
+      fc.property(RECORDS, fc.nat(), PARSERS, (value, at, parse) => {
+        const text = JSON.stringify(value);
+        const part = text.slice(0, 2 + at % (text.length - 2));
+        assertThrows(() => parse(part), UsageError, "no valid JSON");
+        assertThrows(() => parse(`${text}\n${text}`), UsageError, "more lines");
+      }),
+      { seed, numRuns: CASES },
+    );
+  },
+);
 
-Deno.test("JSON after comments is refused, and other text after them stays a string", () => {
-  const comments = fc.array(
-    fc.constantFrom("// a\n", "# b\r\n", " /* c\n d */ "),
-    { minLength: 1 },
-  );
-  fc.assert(
-    fc.property(comments, RECORDS, PARSERS, (lines, value, parse) => {
-      const start = lines.join("");
-      assertThrows(
-        () => parse(start + JSON.stringify(value, null, 1)),
-        UsageError,
-        "a comment",
-      );
-      for (const rest of ["", "7", "[a link](a.md)"]) {
-        assertEquals(parse(start + rest), start + rest);
-      }
-    }),
-    RUNS,
-  );
-});
+testSeeds(
+  "JSON after comments is refused, and other text after them stays a string",
+  1,
+  (seed) => {
+    const comments = fc.array(
+      fc.constantFrom("// a\n", "# b\r\n", " /* c\n d */ "),
+      { minLength: 1 },
+    );
+    fc.assert(
+      fc.property(comments, RECORDS, PARSERS, (lines, value, parse) => {
+        const start = lines.join("");
+        assertThrows(
+          () => parse(start + JSON.stringify(value, null, 1)),
+          UsageError,
+          "a comment",
+        );
+        for (const rest of ["", "7", "[a link](a.md)"]) {
+          assertEquals(parse(start + rest), start + rest);
+        }
+      }),
+      { seed, numRuns: CASES },
+    );
+  },
+);
 
 Deno.test("data that would arrive as something else is refused with the reason", () => {
   for (const parse of [dataOf, eventDataOf]) {

@@ -1,5 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import fc from "fast-check";
+import { testSeeds } from "../../tests/harness/seeds.ts";
 import { tagged, untagged } from "./values.ts";
 
 const { value } = fc.letrec<{ value: unknown }>((tie) => ({
@@ -23,7 +24,7 @@ const { value } = fc.letrec<{ value: unknown }>((tie) => ({
   ),
 }));
 
-Deno.test("a tagged value passes JSON unchanged", () => {
+testSeeds("a tagged value passes JSON unchanged", 1, (seed) => {
   fc.assert(
     fc.property(
       value,
@@ -33,35 +34,42 @@ Deno.test("a tagged value passes JSON unchanged", () => {
           value,
         ),
     ),
-    { seed: 1, numRuns: 1_000 },
+    { seed, numRuns: 1_000 },
   );
 });
 
-Deno.test("a malformed tag throws, and constructs nothing but data", () => {
-  const type = fc.constantFrom(
-    "Date",
-    "Map",
-    "Set",
-    "bigint",
-    "Int32Array",
-    "Function",
-    "Worker",
-    "Array",
-  );
-  fc.assert(
-    fc.property(
-      type,
-      fc.oneof(fc.jsonValue(), fc.base64String()),
-      (type, content) => {
-        let value: unknown;
-        try {
-          value = untagged({ $: [type, content] }, true);
-        } catch (error) {
-          return assert(error instanceof Error);
-        }
-        assert(!["Function", "Worker", "Array"].includes(type), String(value));
-      },
-    ),
-    { seed: 1, numRuns: 1_000 },
-  );
-});
+testSeeds(
+  "a malformed tag throws, and constructs nothing but data",
+  1,
+  (seed) => {
+    const type = fc.constantFrom(
+      "Date",
+      "Map",
+      "Set",
+      "bigint",
+      "Int32Array",
+      "Function",
+      "Worker",
+      "Array",
+    );
+    fc.assert(
+      fc.property(
+        type,
+        fc.oneof(fc.jsonValue(), fc.base64String()),
+        (type, content) => {
+          let value: unknown;
+          try {
+            value = untagged({ $: [type, content] }, true);
+          } catch (error) {
+            return assert(error instanceof Error);
+          }
+          assert(
+            !["Function", "Worker", "Array"].includes(type),
+            String(value),
+          );
+        },
+      ),
+      { seed, numRuns: 1_000 },
+    );
+  },
+);

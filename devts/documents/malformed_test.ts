@@ -2,7 +2,11 @@
 import { assert, assertEquals, fail } from "@std/assert";
 import { seededRandom } from "@devts/routing/testing";
 import * as Y from "yjs";
-import { FROM, rounds } from "../../tests/harness/seeds.ts";
+import {
+  ARE_USUAL_SEEDS,
+  testSeedLoop,
+  testSeeds,
+} from "../../tests/harness/seeds.ts";
 import { Peer, Servers, updatesOf } from "./_servers.ts";
 import { DocumentLog } from "./log.ts";
 import { encodeMessage } from "./messages.ts";
@@ -126,10 +130,12 @@ function itemsOf(doc: Y.Doc): unknown {
   return Y.decodeStateVector(Y.encodeStateVector(doc));
 }
 
-Deno.test("no client is refused for concurrent edits, offline edits or undo", async () => {
-  const servers = await Servers.start(2);
-  const { clock } = servers;
-  for (let seed = FROM; seed < FROM + rounds(5); seed++) {
+testSeeds(
+  "no client is refused for concurrent edits, offline edits or undo",
+  5,
+  async (seed) => {
+    const servers = await Servers.start(2);
+    const { clock } = servers;
     const random = seededRandom(seed);
     const pick = (below: number): number => Math.floor(random() * below);
     const peers = [0, 1, 0].map((at, i) => {
@@ -158,55 +164,59 @@ Deno.test("no client is refused for concurrent edits, offline edits or undo", as
       assertEquals(contentOf(peer.doc), contentOf(stored), `FROM=${seed}`);
       peer.close();
     }
-  }
-});
+  },
+);
 
-Deno.test("mutated messages leave all clients and the storage with the same items", async () => {
-  const servers = await Servers.start(1);
-  const { clock } = servers;
-  const texts = servers.at(0);
-  for (let seed = FROM; seed < FROM + rounds(20); seed++) {
-    const random = seededRandom(seed);
-    const pick = (below: number): number => Math.floor(random() * below);
-    const name = `${seed}`;
-    const ada = new Peer(texts, name);
-    ada.doc.clientID = 1;
-    for (let i = 0; i < 40; i++) {
-      edit(ada.doc, pick);
-      const eve = new Peer(texts, name);
-      await clock.pass(5);
-      // Small ids make mutated references hit existing items.
-      eve.doc.clientID = 2 + pick(4);
-      eve.isSilent = true;
-      const before = Y.encodeStateVector(eve.doc);
-      for (let n = pick(3); n >= 0; n--) edit(eve.doc, pick);
-      const content = pick(10) === 0
-        ? encodePresence([{ id: pick(9), clock: i, json: '{"a":[1]}' }])
-        : Y.encodeStateAsUpdate(eve.doc, pick(4) ? before : undefined);
-      const type = content.at(-1) === 125 ? "presence" : "update";
-      const bytes = encodeMessage({ type, content });
-      for (let n = pick(3); n >= 0; n--) {
-        bytes[pick(bytes.length)] = pick(2) ? pick(8) : pick(256);
+testSeedLoop(
+  "mutated messages leave all clients and the storage with the same items",
+  20,
+  async (seeds) => {
+    const servers = await Servers.start(1);
+    const { clock } = servers;
+    const texts = servers.at(0);
+    for (const seed of seeds) {
+      const random = seededRandom(seed);
+      const pick = (below: number): number => Math.floor(random() * below);
+      const name = `${seed}`;
+      const ada = new Peer(texts, name);
+      ada.doc.clientID = 1;
+      for (let i = 0; i < 40; i++) {
+        edit(ada.doc, pick);
+        const eve = new Peer(texts, name);
+        await clock.pass(5);
+        // Small ids make mutated references hit existing items.
+        eve.doc.clientID = 2 + pick(4);
+        eve.isSilent = true;
+        const before = Y.encodeStateVector(eve.doc);
+        for (let n = pick(3); n >= 0; n--) edit(eve.doc, pick);
+        const content = pick(10) === 0
+          ? encodePresence([{ id: pick(9), clock: i, json: '{"a":[1]}' }])
+          : Y.encodeStateAsUpdate(eve.doc, pick(4) ? before : undefined);
+        const type = content.at(-1) === 125 ? "presence" : "update";
+        const bytes = encodeMessage({ type, content });
+        for (let n = pick(3); n >= 0; n--) {
+          bytes[pick(bytes.length)] = pick(2) ? pick(8) : pick(256);
+        }
+        eve.isSilent = false;
+        eve.say(bytes);
+        eve.close();
+        await clock.pass(5);
       }
-      eve.isSilent = false;
-      eve.say(bytes);
-      eve.close();
-      await clock.pass(5);
+      await clock.pass(12_000);
+      ada.doc.getText("end").insert(0, "reached");
+      await clock.pass(100);
+      const stored = await clock.settle(texts.read<Y.Doc>(name));
+      const late = new Peer(texts, name);
+      await clock.pass(100);
+      const hint = `FROM=${seed}`;
+      assertEquals([ada.closeCode, ada.error], [undefined, null], hint);
+      assertEquals([late.closeCode, late.error], [undefined, null], hint);
+      assertEquals(`${stored.getText("end")}`, "reached", hint);
+      assertEquals(itemsOf(stored), itemsOf(ada.doc), hint);
+      assertEquals(itemsOf(late.doc), itemsOf(ada.doc), hint);
+      ada.close();
+      late.close();
     }
-    await clock.pass(12_000);
-    ada.doc.getText("end").insert(0, "reached");
-    await clock.pass(100);
-    const stored = await clock.settle(texts.read<Y.Doc>(name));
-    const late = new Peer(texts, name);
-    await clock.pass(100);
-    const hint = `FROM=${seed}`;
-    assertEquals([ada.closeCode, ada.error], [undefined, null], hint);
-    assertEquals([late.closeCode, late.error], [undefined, null], hint);
-    assertEquals(`${stored.getText("end")}`, "reached", hint);
-    assertEquals(itemsOf(stored), itemsOf(ada.doc), hint);
-    assertEquals(itemsOf(late.doc), itemsOf(ada.doc), hint);
-    ada.close();
-    late.close();
-  }
-  assert(texts.counters.refusedClients > 0);
-});
+    if (ARE_USUAL_SEEDS) assert(texts.counters.refusedClients > 0);
+  },
+);

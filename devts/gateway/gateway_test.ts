@@ -5,6 +5,7 @@ import { SHARE, type SharedCallOptions } from "@devts/node/objects/internal";
 import { memoryStorage } from "@devts/node/storage";
 import fc from "fast-check";
 import { z } from "zod";
+import { testSeeds } from "../../tests/harness/seeds.ts";
 import { Log } from "../../node/tests/_support.ts";
 import { JobError } from "../jobs/mod.ts";
 import { readUntil, Room, startApp, until } from "./_app.ts";
@@ -60,7 +61,7 @@ Deno.test("nothing unlisted can be reached", async () => {
   assertEquals(app.errors, []);
 });
 
-Deno.test("no path or body makes the gateway fail", async () => {
+testSeeds("no path or body makes the gateway fail", 1, async (seed) => {
   await using app = await startApp({ limits: { requests: Infinity } });
   const segment = fc.oneof(
     fc.string(),
@@ -89,7 +90,7 @@ Deno.test("no path or body makes the gateway fail", async () => {
       await response.body?.cancel();
       return response.status < 500;
     }),
-    { seed: 1, numRuns: 500 },
+    { seed, numRuns: 500 },
   );
   assertEquals(app.errors, []);
 });

@@ -8,6 +8,7 @@ import {
 } from "@std/assert";
 import fc from "fast-check";
 import { z } from "zod";
+import { testSeeds } from "../../tests/harness/seeds.ts";
 import { client } from "../client/mod.ts";
 import { testClock } from "../testing/mod.ts";
 import { topic, type TopicOptions } from "../topics/mod.ts";
@@ -501,37 +502,44 @@ Deno.test("a gateway without topics can be mounted under a path with that word",
   assertEquals(await answer.json(), { result: [] });
 });
 
-Deno.test("any text is a place in a topic or is refused, and every time with a zone is one", () => {
-  const options = { seed: 1, numRuns: 500 };
-  const texts = fc.oneof(fc.string(), fc.stringMatching(/^[\d:T.Z+ -]{8,30}$/));
-  fc.assert(
-    fc.property(texts, (text) => {
-      try {
-        const start = startOf(text);
-        assert(!(start instanceof Date) || start.getTime() >= 0);
-      } catch (error) {
-        assert(error instanceof Refusal);
-      }
-    }),
-    options,
-  );
-  const dates = fc.date({
-    min: new Date(0),
-    max: new Date("9999-01-01"),
-    noInvalidDate: true,
-  });
-  fc.assert(
-    fc.property(
-      dates,
-      fc.constantFrom("Z", "+00:00", " 00:00", "+0000"),
-      (date, zone) => {
-        assertEquals(startOf(date.toISOString().replace("Z", zone)), date);
-      },
-    ),
-    options,
-  );
-  assertThrows(() => startOf("2031-01-31T09:00"), Refusal, "with its zone");
-});
+testSeeds(
+  "any text is a place in a topic or is refused, and every time with a zone is one",
+  1,
+  (seed) => {
+    const options = { seed, numRuns: 500 };
+    const texts = fc.oneof(
+      fc.string(),
+      fc.stringMatching(/^[\d:T.Z+ -]{8,30}$/),
+    );
+    fc.assert(
+      fc.property(texts, (text) => {
+        try {
+          const start = startOf(text);
+          assert(!(start instanceof Date) || start.getTime() >= 0);
+        } catch (error) {
+          assert(error instanceof Refusal);
+        }
+      }),
+      options,
+    );
+    const dates = fc.date({
+      min: new Date(0),
+      max: new Date("9999-01-01"),
+      noInvalidDate: true,
+    });
+    fc.assert(
+      fc.property(
+        dates,
+        fc.constantFrom("Z", "+00:00", " 00:00", "+0000"),
+        (date, zone) => {
+          assertEquals(startOf(date.toISOString().replace("Z", zone)), date);
+        },
+      ),
+      options,
+    );
+    assertThrows(() => startOf("2031-01-31T09:00"), Refusal, "with its zone");
+  },
+);
 
 Deno.test("readers that take nothing share a bounded backlog, and hold up the others only for a moment", async () => {
   await using app = await startApp();

@@ -1,5 +1,6 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import fc from "fast-check";
+import { testSeeds } from "../../tests/harness/seeds.ts";
 import { warningsOf } from "./parameters.ts";
 import { settingsOf } from "./settings.ts";
 import { parseUrl, type Target, titleOf } from "./url.ts";
@@ -90,7 +91,7 @@ Deno.test("parseUrl() refuses other strings with the cause, and without their pa
   }
 });
 
-Deno.test("parseUrl() finds any password, encoded or not", () => {
+testSeeds("parseUrl() finds any password, encoded or not", 1, (seed) => {
   const password = fc.string({
     unit: fc.constantFrom(..."ab1@:/?#=&[]+ "),
     minLength: 1,
@@ -106,28 +107,32 @@ Deno.test("parseUrl() finds any password, encoded or not", () => {
         "PostgreSQL at db.example:6543/shop",
       ]);
     }),
-    { seed: 1, numRuns: Number(Deno.env.get("SEEDS") ?? 3_000) },
+    { seed, numRuns: 3_000 },
   );
 });
 
-Deno.test("the value of a parameter never changes the host or the mode", () => {
-  const value = fc.string({ unit: fc.constantFrom(..."ab1@:/?#[]. ") });
-  const start = fc.constantFrom("", "app@", "app:pw@", "app:p@w@");
-  const path = fc.constantFrom("", "/", "/shop");
-  fc.assert(
-    fc.property(start, path, value, (start, path, value) => {
-      const { host, sslMode, parameters } = parseUrl(
-        `postgres://${start}db.example:6543${path}?sslkey=${value}&sslmode=require`,
-      );
-      assertEquals([host, sslMode, parameters.get("sslkey")], [
-        "db.example",
-        "require",
-        value,
-      ]);
-    }),
-    { seed: 1, numRuns: Number(Deno.env.get("SEEDS") ?? 3_000) },
-  );
-});
+testSeeds(
+  "the value of a parameter never changes the host or the mode",
+  1,
+  (seed) => {
+    const value = fc.string({ unit: fc.constantFrom(..."ab1@:/?#[]. ") });
+    const start = fc.constantFrom("", "app@", "app:pw@", "app:p@w@");
+    const path = fc.constantFrom("", "/", "/shop");
+    fc.assert(
+      fc.property(start, path, value, (start, path, value) => {
+        const { host, sslMode, parameters } = parseUrl(
+          `postgres://${start}db.example:6543${path}?sslkey=${value}&sslmode=require`,
+        );
+        assertEquals([host, sslMode, parameters.get("sslkey")], [
+          "db.example",
+          "require",
+          value,
+        ]);
+      }),
+      { seed, numRuns: 3_000 },
+    );
+  },
+);
 
 Deno.test("a warning names the parameters without effect, and no values", () => {
   const warnings = (query: string, schema = "devts"): string =>

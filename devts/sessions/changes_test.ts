@@ -2,6 +2,7 @@ import { assertEquals } from "@std/assert";
 import { msgpackr } from "@devts/protocol/msgpackr";
 import * as fc from "fast-check";
 import { runInNewContext } from "node:vm";
+import { testSeeds } from "../../tests/harness/seeds.ts";
 import { applyChanges, changesBetween, type Json } from "./changes.ts";
 
 /** Returns a session after two requests have changed it, each with a copy of its own. */
@@ -84,19 +85,23 @@ function anySession(): fc.Arbitrary<Json> {
   })).object;
 }
 
-Deno.test("the changes between two sessions turn the first into the second", () => {
-  const codec = msgpackr();
-  const sent = <T>(value: T): T => codec.decode(codec.encode(value)) as T;
-  fc.assert(
-    fc.property(anySession(), anySession(), (before, after) => {
-      const changes = sent(changesBetween(before, after));
-      assertEquals(applyChanges(sent(before), changes), sent(after));
-      // Otherwise, a request would undo the changes of others.
-      assertEquals(changesBetween(sent(after), after), []);
-    }),
-    { seed: 1, numRuns: Number(Deno.env.get("SEEDS") || 3_000) },
-  );
-});
+testSeeds(
+  "the changes between two sessions turn the first into the second",
+  1,
+  (seed) => {
+    const codec = msgpackr();
+    const sent = <T>(value: T): T => codec.decode(codec.encode(value)) as T;
+    fc.assert(
+      fc.property(anySession(), anySession(), (before, after) => {
+        const changes = sent(changesBetween(before, after));
+        assertEquals(applyChanges(sent(before), changes), sent(after));
+        // Otherwise, a request would undo the changes of others.
+        assertEquals(changesBetween(sent(after), after), []);
+      }),
+      { seed, numRuns: 3_000 },
+    );
+  },
+);
 
 Deno.test("a value that is equal in another realm is no change, and another order of a set is one", () => {
   const before = { cart: { at: new Date(1), seen: new Set([1, 2]) } };

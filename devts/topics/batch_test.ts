@@ -1,5 +1,6 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import fc from "fast-check";
+import { testSeeds } from "../../tests/harness/seeds.ts";
 import {
   encodeRecords,
   joinBatches,
@@ -11,7 +12,7 @@ import {
 import { parseCursor, suffixOf } from "./client/cursor.ts";
 import { encodeTasks, readTasks } from "./messages.ts";
 
-const SEEDED = { seed: 1, numRuns: 200 };
+const CASES = 200;
 const text = fc.string({ unit: "binary", maxLength: 40 });
 const number = fc.integer({ min: 0, max: 2 ** 48 - 1 });
 const plain = { noNullPrototype: true };
@@ -22,35 +23,41 @@ const record = fc.record({
   data: fc.uint8Array(),
 }, plain);
 
-Deno.test("batches, tasks and cursors are read as they were written", () => {
-  fc.assert(
-    fc.property(fc.array(record), number, number, (records, first, time) => {
-      const body = encodeRecords(records);
-      assert(body.length <= records.reduce((sum, one) => sum + sizeOf(one), 0));
-      const head = { first, time, generation: time, count: records.length };
-      const batch = newBatch(head, body);
-      assertEquals(readBatches(joinBatches([batch, batch])), [batch, batch]);
-      assertEquals(recordsOf(batch), records);
-      const tasks = records.map((record, attempts) => ({
-        position: first,
-        time,
-        attempts,
-        record,
-      }));
-      assertEquals(
-        readTasks(encodeTasks(tasks), 2),
-        tasks.map((task) => ({ ...task, round: 2 })),
-      );
-      assertEquals(parseCursor("", first + suffixOf(time)), {
-        place: first,
-        before: time,
-      });
-    }),
-    SEEDED,
-  );
-});
+testSeeds(
+  "batches, tasks and cursors are read as they were written",
+  1,
+  (seed) => {
+    fc.assert(
+      fc.property(fc.array(record), number, number, (records, first, time) => {
+        const body = encodeRecords(records);
+        assert(
+          body.length <= records.reduce((sum, one) => sum + sizeOf(one), 0),
+        );
+        const head = { first, time, generation: time, count: records.length };
+        const batch = newBatch(head, body);
+        assertEquals(readBatches(joinBatches([batch, batch])), [batch, batch]);
+        assertEquals(recordsOf(batch), records);
+        const tasks = records.map((record, attempts) => ({
+          position: first,
+          time,
+          attempts,
+          record,
+        }));
+        assertEquals(
+          readTasks(encodeTasks(tasks), 2),
+          tasks.map((task) => ({ ...task, round: 2 })),
+        );
+        assertEquals(parseCursor("", first + suffixOf(time)), {
+          place: first,
+          before: time,
+        });
+      }),
+      { seed, numRuns: CASES },
+    );
+  },
+);
 
-Deno.test("any other bytes are read, or refused as malformed", () => {
+testSeeds("any other bytes are read, or refused as malformed", 1, (seed) => {
   fc.assert(
     fc.property(fc.uint8Array({ size: "medium" }), (rest) => {
       const bytes = Uint8Array.of(1, ...rest);
@@ -62,7 +69,7 @@ Deno.test("any other bytes are read, or refused as malformed", () => {
         }
       }
     }),
-    SEEDED,
+    { seed, numRuns: CASES },
   );
 });
 

@@ -2,23 +2,27 @@ import { assert, assertEquals } from "@std/assert";
 import { createNode } from "@devts/devts";
 import { memoryStorage } from "@devts/devts/storage";
 import { linearizable, simulateStore } from "@devts/devts/testing";
+import { testSeeds } from "../../tests/harness/seeds.ts";
 import { type Process, start } from "./_process.ts";
 import { type KeyValues, keyValues } from "../topic_store.ts";
 
-Deno.test("the store on a topic is linearizable through compaction, partitions, crashes and wrong clocks", async () => {
-  const seeds = Number(Deno.env.get("SEEDS") ?? 2);
-  const report = await simulateStore<KeyValues>({ nodes: 3, seeds }, {
-    start: ({ createNode, storage, ids: voters }) =>
-      createNode().use(
-        "store",
-        (scope) => keyValues(scope, { storage, voters, maxAge: 1_000 }),
-      ),
-    write: (store, key, value) => store.update(key, () => value),
-    read: (store, key) => store.get(key),
-    check: linearizable,
-  });
-  assert(report.failure === null && report.acknowledged > 0, `${report}`);
-});
+testSeeds(
+  "the store on a topic is linearizable through compaction, partitions, crashes and wrong clocks",
+  2,
+  async (seed) => {
+    const report = await simulateStore<KeyValues>({ nodes: 3, seed }, {
+      start: ({ createNode, storage, ids: voters }) =>
+        createNode().use(
+          "store",
+          (scope) => keyValues(scope, { storage, voters, maxAge: 1_000 }),
+        ),
+      write: (store, key, value) => store.update(key, () => value),
+      read: (store, key) => store.get(key),
+      check: linearizable,
+    });
+    assert(report.failure === null && report.acknowledged > 0, `${report}`);
+  },
+);
 
 Deno.test("concurrent updates of the store lose nothing", async () => {
   await using node = createNode({ cluster: "test", storage: memoryStorage() });

@@ -1,5 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import fc from "fast-check";
+import { testSeeds } from "../../tests/harness/seeds.ts";
 import {
   arrayOf,
   isBoolean,
@@ -34,12 +35,12 @@ Deno.test("a shape accepts further fields, and refuses each malformed one", () =
   assertEquals(changes.filter((one) => isOrder({ ...ORDER, ...one })), []);
 });
 
-Deno.test("a shape refuses arbitrary values without throwing", () => {
+testSeeds("a shape refuses arbitrary values without throwing", 1, (seed) => {
   fc.assert(
     fc.property(
       fc.anything(),
       (value) => !isOrder(value) && !isOrder({ ...ORDER, lines: [[value]] }),
     ),
-    { seed: 1 },
+    { seed },
   );
 });

@@ -5,6 +5,7 @@ import { z } from "zod";
 import { json } from "@devts/protocol/json";
 import type { Codec } from "@devts/protocol";
 import { hopRouter } from "@devts/routing/hop";
+import { testSeeds } from "../../tests/harness/seeds.ts";
 import { type Contract, contract, type EventsOf } from "./contract.ts";
 import { compare } from "./compatibility.ts";
 import { parsed } from "./schema.ts";
@@ -609,34 +610,41 @@ Deno.test("a restarted node with another contract is compared again", async () =
   assertEquals(handled, 1);
 });
 
-Deno.test("compare() returns or throws a SyntaxError for any description", () => {
-  const keys = [
-    ...["type", "properties", "required", "items", "anyOf", "oneOf", "enum"],
-    ...["const", "additionalProperties", "$ref", "__proto__", "email"],
-  ];
-  const { schema } = fc.letrec((tie) => ({
-    schema: fc.oneof(
-      { maxDepth: 6, depthSize: "small" },
-      fc.constantFrom(null, "object", "string", 7, true),
-      fc.array(tie("schema"), { maxLength: 4 }),
-      fc.dictionary(fc.constantFrom(...keys), tie("schema"), { maxKeys: 6 }),
-    ),
-  }));
-  const own = contract(SHOP).description;
-  fc.assert(fc.property(schema, schema, (data, reply) => {
-    const rule = { data, reply, codec: reply, version: data };
-    const theirs = JSON.stringify({ "user.created": rule, price: rule });
-    for (const { event, message } of compare(own, theirs)) {
-      assert(event in SHOP);
-      assert(message.startsWith(`"${event}" `));
-      assert(message.length <= 500);
-    }
-  }));
-  const deep = `{"price":{"data":${
-    '{"anyOf":['.repeat(5_000) + "{}" + "]}".repeat(5_000)
-  }}}`;
-  assertEquals(compare(own, deep), []);
-});
+testSeeds(
+  "compare() returns or throws a SyntaxError for any description",
+  1,
+  (seed) => {
+    const keys = [
+      ...["type", "properties", "required", "items", "anyOf", "oneOf", "enum"],
+      ...["const", "additionalProperties", "$ref", "__proto__", "email"],
+    ];
+    const { schema } = fc.letrec((tie) => ({
+      schema: fc.oneof(
+        { maxDepth: 6, depthSize: "small" },
+        fc.constantFrom(null, "object", "string", 7, true),
+        fc.array(tie("schema"), { maxLength: 4 }),
+        fc.dictionary(fc.constantFrom(...keys), tie("schema"), { maxKeys: 6 }),
+      ),
+    }));
+    const own = contract(SHOP).description;
+    fc.assert(
+      fc.property(schema, schema, (data, reply) => {
+        const rule = { data, reply, codec: reply, version: data };
+        const theirs = JSON.stringify({ "user.created": rule, price: rule });
+        for (const { event, message } of compare(own, theirs)) {
+          assert(event in SHOP);
+          assert(message.startsWith(`"${event}" `));
+          assert(message.length <= 500);
+        }
+      }),
+      { seed },
+    );
+    const deep = `{"price":{"data":${
+      '{"anyOf":['.repeat(5_000) + "{}" + "]}".repeat(5_000)
+    }}}`;
+    assertEquals(compare(own, deep), []);
+  },
+);
 
 Deno.test("an issue with the whole value has no path, even if a library uses its own arrays", () => {
   /** Like ArkType's arrays: `map` of an empty one returns an array with one element. */

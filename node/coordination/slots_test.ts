@@ -1,6 +1,7 @@
 /** Registers in slots of a store that is slow, loses answers and returns old contents. */
 import { assert, assertEquals } from "@std/assert";
 import { seededRandom, VirtualClock } from "@devts/routing/testing";
+import { testSeeds } from "../../tests/harness/seeds.ts";
 import { pass, passFor } from "../tests/_support.ts";
 import { RegisterHistory } from "./suites/history.ts";
 import { importMutant, type Mutation } from "./tests/_mutant.ts";
@@ -8,7 +9,6 @@ import { CoordinationError } from "./errors.ts";
 import { SlotRegisters, type SlotStore, type StoredSlot } from "./slots.ts";
 
 const NODES = 4;
-const SEEDS = Number(Deno.env.get("SEEDS") || 12);
 const MAX_SEARCH = 300;
 const EMPTY: StoredSlot = { revision: 0, bytes: null };
 
@@ -123,12 +123,14 @@ async function run(
   return made > 0 ? null : "No change was made";
 }
 
-Deno.test("slots are linearizable although the store returns old contents and loses answers", async () => {
-  for (let seed = 1; seed <= SEEDS; seed++) {
+testSeeds(
+  "slots are linearizable although the store returns old contents and loses answers",
+  12,
+  async (seed) => {
     const broken = await run({ SlotRegisters }, seed);
     assert(broken === null, `Seed ${seed}: ${broken}`);
-  }
-});
+  },
+);
 
 Deno.test("slots get another leader if the present one has lost changes", async () => {
   const clock = new VirtualClock();

@@ -6,6 +6,7 @@
 import { assert, assertRejects } from "@std/assert";
 import { pause } from "@devts/routing/clock";
 import { seededRandom, VirtualClock } from "@devts/routing/testing";
+import { ARE_USUAL_SEEDS, testSeedLoop } from "../../tests/harness/seeds.ts";
 import { importMutant } from "../coordination/tests/_mutant.ts";
 import { isOk, type Term } from "../objects/wire/replica.ts";
 import { Log } from "../tests/_support.ts";
@@ -14,9 +15,9 @@ import { MemoryDatabase } from "./_memory.ts";
 import { Instance } from "./instance.ts";
 import { SharedLease } from "./shared_lease.ts";
 
-const SEEDS = Number(Deno.env.get("SEEDS") || 20);
 const SERVERS = ["a", "b", "c"];
 const FEATURES = ["carts", "mails"];
+const SEEDS = 20;
 const STEPS = 400;
 
 interface Parts {
@@ -104,20 +105,24 @@ async function run(parts: Parts, seed: number): Promise<number> {
   }
 }
 
-async function runAll(parts: Parts): Promise<number> {
-  let shared = 0;
-  for (let seed = 1; seed <= SEEDS; seed++) shared += await run(parts, seed);
-  return shared;
+async function runAll(parts: Parts): Promise<void> {
+  for (let seed = 1; seed <= SEEDS; seed++) await run(parts, seed);
 }
 
 function assertFound(parts: Parts): Promise<unknown> {
   return assertRejects(() => runAll(parts), Error, "has a lease of");
 }
 
-Deno.test("any commit renews the leases of all features, but not of a partition that was taken", async () => {
-  const shared = await runAll({ SharedLease });
-  assert(shared > SEEDS * STEPS / 4, `only ${shared} leases were shared`);
-});
+testSeedLoop(
+  "any commit renews the leases of all features, but not of a partition that was taken",
+  SEEDS,
+  async (seeds) => {
+    let shared = 0;
+    for (const seed of seeds) shared += await run({ SharedLease }, seed);
+    if (!ARE_USUAL_SEEDS) return;
+    assert(shared > SEEDS * STEPS / 4, `only ${shared} leases were shared`);
+  },
+);
 
 const SCHEMA_FAULTS: readonly SchemaFault[] = [
   "keeps its mark when a fence changes",

@@ -1,5 +1,6 @@
 /** The simulation of failovers and restores of a database, and the faults that it must find. `SEEDS=1000` runs many seeds. */
 import { assertRejects } from "@std/assert";
+import { testSeeds } from "../../tests/harness/seeds.ts";
 import { coordination } from "../coordination/coordination.ts";
 import { importMutant, type Mutation } from "../coordination/tests/_mutant.ts";
 import { KeyedObject } from "../objects/api/keyed_object.ts";
@@ -9,8 +10,6 @@ import { type FailoverParts, runFailovers } from "./_simulation.ts";
 import { databaseStorage } from "./connection.ts";
 import { Instance } from "./instance.ts";
 
-const FROM = Number(Deno.env.get("FROM") || 1);
-const SEEDS = Number(Deno.env.get("SEEDS") || 8);
 /** Maximum number of seeds that may miss a planted fault. */
 const MISSES = 30;
 
@@ -32,8 +31,11 @@ async function run(
   }
 }
 
-Deno.test("locks, tokens and later commits survive failovers and restores of the database", () =>
-  run(PARTS, FROM, SEEDS));
+testSeeds(
+  "locks, tokens and later commits survive failovers and restores of the database",
+  8,
+  (seed) => runFailovers(PARTS, seed),
+);
 
 const SCHEMA_FAULTS: readonly (readonly [SchemaFault, finding: string])[] = [
   ["checks no stamps", "no loss"],

@@ -8,6 +8,7 @@ import * as fc from "fast-check";
 import { json } from "@devts/protocol/json";
 import { msgpackr } from "@devts/protocol/msgpackr";
 import type { Clock } from "@devts/routing";
+import { testSeeds } from "../../tests/harness/seeds.ts";
 import {
   BATCH_SIZE,
   DIRECT_EVENT,
@@ -942,15 +943,19 @@ function numbersIn(payload: Uint8Array): number[] {
 
 for (const direct of [true, false]) {
   const how = direct ? "a direct router" : "any router";
-  Deno.test(`Batcher sends each node exactly its events in the order of the calls, with ${how}`, async () => {
-    await fc.assert(
-      fc.asyncProperty(
-        fc.array(step, { minLength: 30, maxLength: 250 }),
-        (steps) => new Model(direct).run(steps),
-      ),
-      { seed: 1, numRuns: Number(Deno.env.get("SEEDS") ?? 50) },
-    );
-  });
+  testSeeds(
+    `Batcher sends each node exactly its events in the order of the calls, with ${how}`,
+    1,
+    async (seed) => {
+      await fc.assert(
+        fc.asyncProperty(
+          fc.array(step, { minLength: 30, maxLength: 250 }),
+          (steps) => new Model(direct).run(steps),
+        ),
+        { seed, numRuns: 50 },
+      );
+    },
+  );
 }
 
 // -- Events that are added while a batch is sent --

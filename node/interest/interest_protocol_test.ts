@@ -2,6 +2,7 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import * as fc from "fast-check";
 import { seededRandom, VirtualClock } from "@devts/routing/testing";
+import { testSeeds } from "../../tests/harness/seeds.ts";
 import { Interest } from "./interest.ts";
 import {
   CHANGE,
@@ -146,8 +147,10 @@ Deno.test("Interest reaches all nodes, and so do its changes", async () => {
   net.close();
 });
 
-Deno.test("Interest is repaired after heavy loss, and then costs few messages", async () => {
-  for (let seed = 1; seed <= 30; seed++) {
+testSeeds(
+  "Interest is repaired after heavy loss, and then costs few messages",
+  30,
+  async (seed) => {
     const net = new Network("abcdef", { seed, loss: 0.5 });
     const random = seededRandom(seed);
     const expected = new Map(
@@ -177,8 +180,8 @@ Deno.test("Interest is repaired after heavy loss, and then costs few messages", 
     // Every 30 s, each node sends a digest to each other node.
     assert(net.sent - before <= 6 * 5 * 3, `${net.sent - before} messages`);
     net.close();
-  }
-});
+  },
+);
 
 Deno.test("A node that announces too many names may handle any other", async () => {
   const net = new Network("ab", { limit: 10 });
@@ -490,54 +493,58 @@ Deno.test("Interest measures latencies only while they are read", () => {
   net.close();
 });
 
-Deno.test("readInterest() decodes encoded messages, and throws only a SyntaxError for others", () => {
-  const text = fc.string({ minLength: 1, maxLength: 40, unit: "binary" })
-    .filter((one) => !/(^|\.)>\./.test(one) && one.isWellFormed());
-  const subscription = fc.record({
-    name: text,
-    group: fc.option(
-      fc.record({
-        name: text,
-        strategy: fc.constantFrom(
-          "round-robin" as const,
-          "random" as const,
-          "least-latency" as const,
-          "sticky" as const,
-        ),
-        key: fc.oneof(fc.constant(""), text),
-      }),
-    ),
-  });
-  const version = { incarnation: 2 ** 52 + 1, run: 0xffff_fffe, sequence: 9 };
-  fc.assert(
-    fc.property(
-      fc.array(subscription, { maxLength: 8 }),
-      fc.array(subscription, { maxLength: 3 }),
-      fc.nat(300),
-      fc.nat(255),
-      (added, removed, at, byte) => {
-        const change = writeChange(version, 8, added, removed);
-        assert(change);
-        assertEquals(readInterest(change), {
-          type: CHANGE,
-          version,
-          since: 8,
-          added,
-          removed,
-        });
-        if (at >= change.length) return;
-        for (const bad of [change.slice(0, at), change]) {
-          if (bad === change) bad[at] = byte;
-          try {
-            readInterest(bad);
-          } catch (error) {
-            assert(error instanceof SyntaxError, String(error));
+testSeeds(
+  "readInterest() decodes encoded messages, and throws only a SyntaxError for others",
+  1,
+  (seed) => {
+    const text = fc.string({ minLength: 1, maxLength: 40, unit: "binary" })
+      .filter((one) => !/(^|\.)>\./.test(one) && one.isWellFormed());
+    const subscription = fc.record({
+      name: text,
+      group: fc.option(
+        fc.record({
+          name: text,
+          strategy: fc.constantFrom(
+            "round-robin" as const,
+            "random" as const,
+            "least-latency" as const,
+            "sticky" as const,
+          ),
+          key: fc.oneof(fc.constant(""), text),
+        }),
+      ),
+    });
+    const version = { incarnation: 2 ** 52 + 1, run: 0xffff_fffe, sequence: 9 };
+    fc.assert(
+      fc.property(
+        fc.array(subscription, { maxLength: 8 }),
+        fc.array(subscription, { maxLength: 3 }),
+        fc.nat(300),
+        fc.nat(255),
+        (added, removed, at, byte) => {
+          const change = writeChange(version, 8, added, removed);
+          assert(change);
+          assertEquals(readInterest(change), {
+            type: CHANGE,
+            version,
+            since: 8,
+            added,
+            removed,
+          });
+          if (at >= change.length) return;
+          for (const bad of [change.slice(0, at), change]) {
+            if (bad === change) bad[at] = byte;
+            try {
+              readInterest(bad);
+            } catch (error) {
+              assert(error instanceof SyntaxError, String(error));
+            }
           }
-        }
-      },
-    ),
-    { seed: 5, numRuns: Number(Deno.env.get("SEEDS") ?? 300) },
-  );
-  assertEquals(readInterest(writeDigest(version)), { type: DIGEST, version });
-  assertEquals(readInterest(Uint8Array.of(4, 99, 1)), null);
-});
+        },
+      ),
+      { seed, numRuns: 300 },
+    );
+    assertEquals(readInterest(writeDigest(version)), { type: DIGEST, version });
+    assertEquals(readInterest(Uint8Array.of(4, 99, 1)), null);
+  },
+);

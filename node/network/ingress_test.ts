@@ -1,25 +1,33 @@
 import { assertEquals } from "@std/assert";
 import fc from "fast-check";
+import { testSeeds } from "../../tests/harness/seeds.ts";
 import { ChunkedCopier } from "./ingress.ts";
 
-Deno.test("ChunkedCopier.copy() returns copies that do not share bytes", () => {
-  const lengths = fc.array(fc.oneof(fc.nat(40), fc.nat(1_000)), {
-    minLength: 50,
-    maxLength: 200,
-  });
-  fc.assert(fc.property(lengths, (lengths) => {
-    const copier = new ChunkedCopier();
-    const source = new Uint8Array(1_000);
-    const kept = lengths.map((length, i) => {
-      const message = source.subarray(0, length).fill(i);
-      return copier.copy(message);
+testSeeds(
+  "ChunkedCopier.copy() returns copies that do not share bytes",
+  1,
+  (seed) => {
+    const lengths = fc.array(fc.oneof(fc.nat(40), fc.nat(1_000)), {
+      minLength: 50,
+      maxLength: 200,
     });
-    for (const [i, copy] of kept.entries()) {
-      assertEquals(copy, new Uint8Array(lengths[i] ?? 0).fill(i));
-      copy.fill(0xff);
-    }
-  }));
-});
+    fc.assert(
+      fc.property(lengths, (lengths) => {
+        const copier = new ChunkedCopier();
+        const source = new Uint8Array(1_000);
+        const kept = lengths.map((length, i) => {
+          const message = source.subarray(0, length).fill(i);
+          return copier.copy(message);
+        });
+        for (const [i, copy] of kept.entries()) {
+          assertEquals(copy, new Uint8Array(lengths[i] ?? 0).fill(i));
+          copy.fill(0xff);
+        }
+      }),
+      { seed },
+    );
+  },
+);
 
 Deno.test("ChunkedCopier.copy() works after the memory of a copy was transferred", () => {
   const copier = new ChunkedCopier();

@@ -1,25 +1,33 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import fc from "fast-check";
+import { testSeeds } from "../../tests/harness/seeds.ts";
 import { virtualWorld } from "../tests/_world.ts";
 import { hybridClock } from "./clock.ts";
 import { compareStamps, HybridClock, type Stamp } from "./hlc.ts";
 
-Deno.test("HybridClock.now() always increases, and is never before the time of day", () => {
-  const times = fc.array(fc.integer({ min: 0, max: 100 }), { maxLength: 50 });
-  fc.assert(fc.property(times, (all) => {
-    let wall = 0;
-    const clock = new HybridClock(() => wall);
-    let last: Stamp = { time: -1, counter: 0 };
-    for (wall of all) {
-      const stamp = clock.now();
-      assert(compareStamps(stamp, last) > 0);
-      assert(stamp.time >= wall);
-      last = stamp;
-    }
-  }));
-});
+testSeeds(
+  "HybridClock.now() always increases, and is never before the time of day",
+  1,
+  (seed) => {
+    const times = fc.array(fc.integer({ min: 0, max: 100 }), { maxLength: 50 });
+    fc.assert(
+      fc.property(times, (all) => {
+        let wall = 0;
+        const clock = new HybridClock(() => wall);
+        let last: Stamp = { time: -1, counter: 0 };
+        for (wall of all) {
+          const stamp = clock.now();
+          assert(compareStamps(stamp, last) > 0);
+          assert(stamp.time >= wall);
+          last = stamp;
+        }
+      }),
+      { seed },
+    );
+  },
+);
 
-Deno.test("HybridClock.now() is after all received timestamps", () => {
+testSeeds("HybridClock.now() is after all received timestamps", 1, (seed) => {
   const stamps = fc.array(
     fc.record({
       time: fc.integer({ min: 0, max: 20 }),
@@ -27,12 +35,15 @@ Deno.test("HybridClock.now() is after all received timestamps", () => {
     }),
     { maxLength: 20 },
   );
-  fc.assert(fc.property(stamps, (all) => {
-    const clock = new HybridClock(() => 10);
-    for (const { time, counter } of all) clock.witness(time, counter);
-    const stamp = clock.now();
-    for (const other of all) assert(compareStamps(stamp, other) > 0);
-  }));
+  fc.assert(
+    fc.property(stamps, (all) => {
+      const clock = new HybridClock(() => 10);
+      for (const { time, counter } of all) clock.witness(time, counter);
+      const stamp = clock.now();
+      for (const other of all) assert(compareStamps(stamp, other) > 0);
+    }),
+    { seed },
+  );
 });
 
 Deno.test("HybridClock continues after the last timestamp of an earlier run", () => {

@@ -4,6 +4,11 @@ import { v1 } from "@devts/protocol/v1";
 import { seededRandom } from "@devts/routing/testing";
 import { wrapConnection, wrapTransport } from "@devts/transport";
 import { memory } from "@devts/transport/memory";
+import {
+  ARE_USUAL_SEEDS,
+  testSeedLoop,
+  testSeeds,
+} from "../../tests/harness/seeds.ts";
 import { pass, passUntil } from "./_support.ts";
 import { delayed, tally, type Tested, virtualWorld } from "./_world.ts";
 
@@ -84,33 +89,43 @@ const PAIRS: readonly (readonly [string, string])[] = [
 ];
 
 for (const ids of PAIRS) {
-  Deno.test(`Nodes ${ids.join(" and ")} that dial each other keep one link and lose no event`, async () => {
-    let contested = 0;
-    for (let seed = 0; seed < 400; seed++) {
-      const { one, two, entries, ...end } = await collide(seed, ids);
-      const where = `seed ${seed}`;
-      if (end.contested) contested++;
-      // Both sides have opened one link. As events arrived, it is the same one.
-      assertEquals(end.sides, [
-        { made: 1, over: 0 },
-        { made: 1, over: 0 },
-      ], where);
-      assertEquals(entries, [1, 1], where);
-      assertEquals([...one.heard], FIRST, `${where}: lost on the way to one`);
-      assertEquals([...two.heard], FIRST, `${where}: lost on the way to two`);
-      for (const { fired, links, node } of [one, two]) {
-        assertEquals(links, { made: 1, over: 1 }, `${where}: left open`);
-        assertEquals(tally(fired)["join"], 1, where);
-        assertEquals(node.counters.violations, 0, where);
-        assertEquals(node.counters.undelivered, 0, where);
+  testSeedLoop(
+    `Nodes ${
+      ids.join(" and ")
+    } that dial each other keep one link and lose no event`,
+    400,
+    async (seeds) => {
+      let contested = 0;
+      for (const seed of seeds) {
+        const { one, two, entries, ...end } = await collide(seed, ids);
+        const where = `seed ${seed}`;
+        if (end.contested) contested++;
+        // Both sides have opened one link. As events arrived, it is the same one.
+        assertEquals(end.sides, [
+          { made: 1, over: 0 },
+          { made: 1, over: 0 },
+        ], where);
+        assertEquals(entries, [1, 1], where);
+        assertEquals([...one.heard], FIRST, `${where}: lost on the way to one`);
+        assertEquals([...two.heard], FIRST, `${where}: lost on the way to two`);
+        for (const { fired, links, node } of [one, two]) {
+          assertEquals(links, { made: 1, over: 1 }, `${where}: left open`);
+          assertEquals(tally(fired)["join"], 1, where);
+          assertEquals(node.counters.violations, 0, where);
+          assertEquals(node.counters.undelivered, 0, where);
+        }
       }
-    }
-    assert(contested > 100, `only ${contested} dials met another`);
-  });
+      if (ARE_USUAL_SEEDS) {
+        assert(contested > 100, `only ${contested} dials met another`);
+      }
+    },
+  );
 }
 
-Deno.test("Node.join() counts a node whose own dial is still in its handshake", async () => {
-  for (let seed = 0; seed < 40; seed++) {
+testSeeds(
+  "Node.join() counts a node whose own dial is still in its handshake",
+  40,
+  async (seed) => {
     await using world = virtualWorld();
     const random = seededRandom(seed);
     const delay = () => Math.floor(random() * 20);
@@ -134,11 +149,13 @@ Deno.test("Node.join() counts a node whose own dial is still in its handshake", 
     });
     await pass(world.clock, 8_000);
     assertEquals(await Promise.all(joins), [1, 1], `seed ${seed}`);
-  }
-});
+  },
+);
 
-Deno.test("Three nodes that dial each other keep one link per pair", async () => {
-  for (let seed = 0; seed < 150; seed++) {
+testSeeds(
+  "Three nodes that dial each other keep one link per pair",
+  150,
+  async (seed) => {
     await using world = virtualWorld();
     const random = seededRandom(seed);
     const spread = [1, 20, 300][seed % 3] ?? 1;
@@ -180,8 +197,8 @@ Deno.test("Three nodes that dial each other keep one link per pair", async () =>
       assertEquals(node.members.size, 2);
       assertEquals(tally(fired), { ready: 1, join: 2 }, `seed ${seed}`);
     }
-  }
-});
+  },
+);
 
 Deno.test("Nodes whose simultaneous dials both timed out link later", async () => {
   await using world = virtualWorld();

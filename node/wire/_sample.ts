@@ -1,5 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import fc from "fast-check";
+import { testSeeds } from "../../tests/harness/seeds.ts";
 
 /**
  * Checks a value that takes the given bytes, in hexadecimal. `read` also gets malformed bytes, for
@@ -19,23 +20,27 @@ export function sample<T>(
     assertEquals(write(value).toHex(), hex);
   });
 
-  Deno.test(`${name}: malformed bytes cause a SyntaxError at worst`, () => {
-    const change = fc.tuple(fc.nat(released.length - 1), fc.nat(255));
-    fc.assert(
-      fc.property(
-        fc.array(change, { maxLength: 4 }),
-        fc.option(fc.nat(released.length)),
-        (changes, cut) => {
-          const bytes = released.slice();
-          for (const [at, byte] of changes) bytes[at] = byte;
-          try {
-            read(cut === null ? bytes : bytes.slice(0, cut));
-          } catch (error) {
-            assert(error instanceof SyntaxError, String(error));
-          }
-        },
-      ),
-      { seed: 1, numRuns: Number(Deno.env.get("SEEDS") ?? 300) },
-    );
-  });
+  testSeeds(
+    `${name}: malformed bytes cause a SyntaxError at worst`,
+    1,
+    (seed) => {
+      const change = fc.tuple(fc.nat(released.length - 1), fc.nat(255));
+      fc.assert(
+        fc.property(
+          fc.array(change, { maxLength: 4 }),
+          fc.option(fc.nat(released.length)),
+          (changes, cut) => {
+            const bytes = released.slice();
+            for (const [at, byte] of changes) bytes[at] = byte;
+            try {
+              read(cut === null ? bytes : bytes.slice(0, cut));
+            } catch (error) {
+              assert(error instanceof SyntaxError, String(error));
+            }
+          },
+        ),
+        { seed, numRuns: 300 },
+      );
+    },
+  );
 }

@@ -9,6 +9,7 @@ import type { Codec } from "@devts/protocol";
 import { json } from "@devts/protocol/json";
 import { msgpackr } from "@devts/protocol/msgpackr";
 import { seededRandom } from "@devts/routing/testing";
+import { testSeeds } from "../../tests/harness/seeds.ts";
 import {
   type Batch,
   BATCH_SIZE,
@@ -460,64 +461,68 @@ Deno.test("BatchWriter.lastData is right with a codec that cannot encode in plac
   assertEquals(writer.lastData, plain.encode({ a: 1 }));
 });
 
-Deno.test("BatchWriter.copy() copies an open batch, and both can be continued", () => {
-  const names = Array.from({ length: 300 }, (_, i) => utf8(`n${i}`));
-  const value = fc.oneof(
-    fc.string(),
-    fc.uint8Array({ maxLength: 2_000 }),
-    fc.constant(undefined),
-  );
-  const entry = fc.tuple(fc.nat(names.length - 1), value);
-  const entries = fc.array(entry, { maxLength: 30 });
-  const fill = (
-    writer: BatchWriter,
-    list: readonly (readonly [number, unknown])[],
-  ) =>
-    list.filter(([index, value]) => {
-      const name = names[index];
-      assert(name !== undefined);
-      return writer.add(EVENT, name, 0, value);
-    }).map(([index, value]) => ({
-      event: `n${index}`,
-      request: NO_REQUEST,
-      data: value === undefined ? null : codec.encode(value),
-    }));
-  fc.assert(
-    fc.property(
-      fc.array(entry, { minLength: 1, maxLength: 60 }),
-      entries,
-      entries,
-      fc.nat(40),
-      fc.constantFrom(4_096, 65_536),
-      (common, own, others, before, first) => {
-        const pool = new SlabPool();
-        const other = new BatchWriter(codec, 4, { pool });
-        const writer = new BatchWriter(codec, 4, {
-          pool,
-          firstSlab: first,
-          largestSlab: 262_144,
-        });
-        // The writer is somewhere in a slab, or has none yet.
-        for (let i = 0; i < before; i++) {
-          writer.add(EVENT, utf8("x"), 0, new Uint8Array(100 * (i % 20)));
-          writer.take();
-        }
-        const both = fill(other, common);
-        writer.copy(other);
-        assertEquals(writer.count, other.count);
-        assertEquals(writer.length, other.length);
-        const more = fill(writer, own);
-        const rest = fill(other, others);
-        const mine = writer.take();
-        assertEquals(mine.count, both.length + more.length);
-        assertEquals(mine.message.length, mine.payload.length + 4);
-        assertEquals(read(mine.payload), [...both, ...more]);
-        assertEquals(read(other.take().payload), [...both, ...rest]);
-      },
-    ),
-    { seed: 1, numRuns: 200 },
-  );
-});
+testSeeds(
+  "BatchWriter.copy() copies an open batch, and both can be continued",
+  1,
+  (seed) => {
+    const names = Array.from({ length: 300 }, (_, i) => utf8(`n${i}`));
+    const value = fc.oneof(
+      fc.string(),
+      fc.uint8Array({ maxLength: 2_000 }),
+      fc.constant(undefined),
+    );
+    const entry = fc.tuple(fc.nat(names.length - 1), value);
+    const entries = fc.array(entry, { maxLength: 30 });
+    const fill = (
+      writer: BatchWriter,
+      list: readonly (readonly [number, unknown])[],
+    ) =>
+      list.filter(([index, value]) => {
+        const name = names[index];
+        assert(name !== undefined);
+        return writer.add(EVENT, name, 0, value);
+      }).map(([index, value]) => ({
+        event: `n${index}`,
+        request: NO_REQUEST,
+        data: value === undefined ? null : codec.encode(value),
+      }));
+    fc.assert(
+      fc.property(
+        fc.array(entry, { minLength: 1, maxLength: 60 }),
+        entries,
+        entries,
+        fc.nat(40),
+        fc.constantFrom(4_096, 65_536),
+        (common, own, others, before, first) => {
+          const pool = new SlabPool();
+          const other = new BatchWriter(codec, 4, { pool });
+          const writer = new BatchWriter(codec, 4, {
+            pool,
+            firstSlab: first,
+            largestSlab: 262_144,
+          });
+          // The writer is somewhere in a slab, or has none yet.
+          for (let i = 0; i < before; i++) {
+            writer.add(EVENT, utf8("x"), 0, new Uint8Array(100 * (i % 20)));
+            writer.take();
+          }
+          const both = fill(other, common);
+          writer.copy(other);
+          assertEquals(writer.count, other.count);
+          assertEquals(writer.length, other.length);
+          const more = fill(writer, own);
+          const rest = fill(other, others);
+          const mine = writer.take();
+          assertEquals(mine.count, both.length + more.length);
+          assertEquals(mine.message.length, mine.payload.length + 4);
+          assertEquals(read(mine.payload), [...both, ...more]);
+          assertEquals(read(other.take().payload), [...both, ...rest]);
+        },
+      ),
+      { seed, numRuns: 200 },
+    );
+  },
+);
 
 Deno.test("BatchWriter.copy() copies a full batch into a writer with the smallest slab", () => {
   const other = new BatchWriter(codec, 4);
@@ -578,64 +583,76 @@ Deno.test("BatchWriter.rewind() reuses a slab after all its batches are released
   assert(send().slab !== first.slab, "somebody has a batch of it");
 });
 
-Deno.test("BatchWriter reuses a slab only after all its batches are released", () => {
-  const step = fc.record({
-    size: fc.oneof(
-      { weight: 5, arbitrary: fc.nat(200) },
-      { weight: 1, arbitrary: fc.nat(9_000) },
-    ),
-    take: fc.boolean(),
-    /** Number of further users of the batch. */
-    users: fc.nat(2),
-    /** Selects the user that releases it next. */
-    who: fc.nat(),
-    release: fc.nat(4),
-    writer: fc.nat(1),
-  });
-  let again = 0;
-  fc.assert(
-    fc.property(fc.array(step, { minLength: 100, maxLength: 300 }), (steps) => {
-      const pool = new SlabPool();
-      const sizes = { pool, firstSlab: 8_192, largestSlab: 16_384 };
-      const writers = [0, 1].map(() => new BatchWriter(codec, 4, sizes));
-      const held: { batch: Batch; copy: Uint8Array }[] = [];
-      const seen = new Map<Slab, number>();
-      for (
-        const [i, { size, take, users, who, release, writer }] of steps
-          .entries()
-      ) {
-        const [one] = writers.slice(writer, writer + 1);
-        assert(one !== undefined);
-        const data = new Uint8Array(size).fill(i);
-        let added = one.add(EVENT, utf8("n"), 0, data);
-        if ((take || !added) && one.count > 0) {
-          const batch = one.take();
-          // The owner of a batch writes the header.
-          batch.message.fill(0xee, 0, 4);
-          const copy = batch.message.slice();
-          for (let user = 0; user < users; user++) batch.slab?.retain();
-          for (let user = 0; user <= users; user++) held.push({ batch, copy });
-          if (batch.slab) {
-            const at = batch.message.byteOffset;
-            if (at < (seen.get(batch.slab) ?? 0)) again++;
-            seen.set(batch.slab, at);
+testSeeds(
+  "BatchWriter reuses a slab only after all its batches are released",
+  1,
+  (seed) => {
+    const step = fc.record({
+      size: fc.oneof(
+        { weight: 5, arbitrary: fc.nat(200) },
+        { weight: 1, arbitrary: fc.nat(9_000) },
+      ),
+      take: fc.boolean(),
+      /** Number of further users of the batch. */
+      users: fc.nat(2),
+      /** Selects the user that releases it next. */
+      who: fc.nat(),
+      release: fc.nat(4),
+      writer: fc.nat(1),
+    });
+    let again = 0;
+    fc.assert(
+      fc.property(
+        fc.array(step, { minLength: 100, maxLength: 300 }),
+        (steps) => {
+          const pool = new SlabPool();
+          const sizes = { pool, firstSlab: 8_192, largestSlab: 16_384 };
+          const writers = [0, 1].map(() => new BatchWriter(codec, 4, sizes));
+          const held: { batch: Batch; copy: Uint8Array }[] = [];
+          const seen = new Map<Slab, number>();
+          for (
+            const [i, { size, take, users, who, release, writer }] of steps
+              .entries()
+          ) {
+            const [one] = writers.slice(writer, writer + 1);
+            assert(one !== undefined);
+            const data = new Uint8Array(size).fill(i);
+            let added = one.add(EVENT, utf8("n"), 0, data);
+            if ((take || !added) && one.count > 0) {
+              const batch = one.take();
+              // The owner of a batch writes the header.
+              batch.message.fill(0xee, 0, 4);
+              const copy = batch.message.slice();
+              for (let user = 0; user < users; user++) batch.slab?.retain();
+              for (let user = 0; user <= users; user++) {
+                held.push({
+                  batch,
+                  copy,
+                });
+              }
+              if (batch.slab) {
+                const at = batch.message.byteOffset;
+                if (at < (seen.get(batch.slab) ?? 0)) again++;
+                seen.set(batch.slab, at);
+              }
+            }
+            if (!added) added = one.add(EVENT, utf8("n"), 0, data);
+            assert(added);
+            for (let n = 0; n < release && held.length > 0; n++) {
+              const [released] = held.splice(who % held.length, 1);
+              assert(released !== undefined);
+              assertEquals(released.batch.message, released.copy);
+              released.batch.slab?.release();
+            }
           }
-        }
-        if (!added) added = one.add(EVENT, utf8("n"), 0, data);
-        assert(added);
-        for (let n = 0; n < release && held.length > 0; n++) {
-          const [released] = held.splice(who % held.length, 1);
-          assert(released !== undefined);
-          assertEquals(released.batch.message, released.copy);
-          released.batch.slab?.release();
-        }
-      }
-      for (const { batch, copy } of held) assertEquals(batch.message, copy);
-    }),
-    { seed: 2, numRuns: 100 },
-  );
-  assert(again > 20, `only ${again} slabs were used again`);
-});
+          for (const { batch, copy } of held) assertEquals(batch.message, copy);
+        },
+      ),
+      { seed, numRuns: 100 },
+    );
+    assert(again > 20, `only ${again} slabs were used again`);
+  },
+);
 
 Deno.test("BatchWriter works with a codec that cannot encode in place", () => {
   const plain: Codec = json();

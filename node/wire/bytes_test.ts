@@ -1,8 +1,9 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import fc from "fast-check";
+import { testSeeds } from "../../tests/harness/seeds.ts";
 import { Reader, Writer } from "./bytes.ts";
 
-const RUNS = { seed: 2, numRuns: Number(Deno.env.get("SEEDS") ?? 500) };
+const CASES = 500;
 
 /** Each kind of field, with values for it. */
 const field = fc.oneof(
@@ -47,24 +48,28 @@ function read(fields: readonly Field[], reader: Reader): Field[] {
   ]);
 }
 
-Deno.test("Reader returns what a Writer wrote, also within a longer buffer", () => {
-  fc.assert(
-    fc.property(fc.array(field), fc.nat(9), (fields, before) => {
-      const bytes = written(fields);
-      const longer = new Uint8Array(before + bytes.length + 9).fill(0xff);
-      longer.set(bytes, before);
-      const reader = new Reader(
-        longer.subarray(before, before + bytes.length),
-      );
-      assertEquals(read(fields, reader), fields);
-      assert(reader.done);
-      assertEquals(reader.left, 0);
-    }),
-    RUNS,
-  );
-});
+testSeeds(
+  "Reader returns what a Writer wrote, also within a longer buffer",
+  1,
+  (seed) => {
+    fc.assert(
+      fc.property(fc.array(field), fc.nat(9), (fields, before) => {
+        const bytes = written(fields);
+        const longer = new Uint8Array(before + bytes.length + 9).fill(0xff);
+        longer.set(bytes, before);
+        const reader = new Reader(
+          longer.subarray(before, before + bytes.length),
+        );
+        assertEquals(read(fields, reader), fields);
+        assert(reader.done);
+        assertEquals(reader.left, 0);
+      }),
+      { seed, numRuns: CASES },
+    );
+  },
+);
 
-Deno.test("Reader rejects bytes that are cut short", () => {
+testSeeds("Reader rejects bytes that are cut short", 1, (seed) => {
   fc.assert(
     fc.property(fc.array(field, { minLength: 1 }), fc.nat(), (fields, cut) => {
       const bytes = written(fields);
@@ -75,7 +80,7 @@ Deno.test("Reader rejects bytes that are cut short", () => {
         "Cannot read a list: it is cut short",
       );
     }),
-    RUNS,
+    { seed, numRuns: CASES },
   );
 });
 

@@ -1,5 +1,6 @@
 import { assertEquals } from "@std/assert";
 import * as fc from "fast-check";
+import { testSeeds } from "../../tests/harness/seeds.ts";
 import { readErrorFields, writeErrorFields } from "./error_fields.ts";
 
 Deno.test("writeErrorFields() encodes only the name and the code", () => {
@@ -31,15 +32,19 @@ Deno.test("writeErrorFields() encodes only the name and the code", () => {
   }
 });
 
-Deno.test("readErrorFields() accepts any bytes, and returns only short strings and numbers", () => {
-  fc.assert(
-    fc.property(fc.uint8Array({ maxLength: 300 }), (bytes) => {
-      const { errorName = "", code = "", ...rest } = readErrorFields(bytes);
-      assertEquals(rest, {});
-      assertEquals(typeof errorName, "string");
-      assertEquals(errorName.length <= 100, true);
-      assertEquals(typeof code === "number" || code.length <= 100, true);
-    }),
-    { seed: 3, numRuns: 2_000 },
-  );
-});
+testSeeds(
+  "readErrorFields() accepts any bytes, and returns only short strings and numbers",
+  1,
+  (seed) => {
+    fc.assert(
+      fc.property(fc.uint8Array({ maxLength: 300 }), (bytes) => {
+        const { errorName = "", code = "", ...rest } = readErrorFields(bytes);
+        assertEquals(rest, {});
+        assertEquals(typeof errorName, "string");
+        assertEquals(errorName.length <= 100, true);
+        assertEquals(typeof code === "number" || code.length <= 100, true);
+      }),
+      { seed, numRuns: 2_000 },
+    );
+  },
+);

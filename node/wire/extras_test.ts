@@ -1,5 +1,6 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import * as fc from "fast-check";
+import { testSeeds } from "../../tests/harness/seeds.ts";
 import {
   areExtras,
   EXTRA_CODEC,
@@ -53,53 +54,67 @@ Deno.test("writeExtras() throws above the maximum length", () => {
   );
 });
 
-Deno.test("areExtras() returns true for exactly those bytes that extraIn() can read", () => {
-  const small = fc.uint8Array({ maxLength: 12 });
+testSeeds(
+  "areExtras() returns true for exactly those bytes that extraIn() can read",
+  1,
+  (seed) => {
+    const small = fc.uint8Array({ maxLength: 12 });
+    fc.assert(
+      fc.property(
+        fc.array(fc.tuple(fc.nat(255), small), { maxLength: 5 }),
+        fc.nat(80),
+        fc.nat(255),
+        (extras, at, byte) => {
+          const written = writeExtras(extras);
+          assert(areExtras(written, 0, written.length));
+          for (const [tag] of extras) {
+            const [, bytes] = extras.find(([other]) => other === tag) ?? [];
+            assertEquals(extraIn(written, 0, written.length, tag), bytes);
+          }
+          if (at < written.length) written[at] = byte;
+          let end = 0;
+          while (end + 3 <= written.length) {
+            end += 3 + (written[end + 1] ?? 0) * 256 + (written[end + 2] ?? 0);
+          }
+          const fits = end === written.length;
+          assertEquals(areExtras(written, 0, written.length), fits);
+          // Searching for an extra ends for any bytes.
+          extraIn(written, 0, written.length, 1);
+        },
+      ),
+      { seed, numRuns: 2_000 },
+    );
+  },
+);
+
+testSeeds("readHeaders() decodes the output of writeHeaders()", 1, (seed) => {
+  const text = fc.string({ unit: "grapheme", maxLength: 10 });
+  const name = text.filter((one) => one !== "");
   fc.assert(
     fc.property(
-      fc.array(fc.tuple(fc.nat(255), small), { maxLength: 5 }),
-      fc.nat(80),
-      fc.nat(255),
-      (extras, at, byte) => {
-        const written = writeExtras(extras);
-        assert(areExtras(written, 0, written.length));
-        for (const [tag] of extras) {
-          const [, bytes] = extras.find(([other]) => other === tag) ?? [];
-          assertEquals(extraIn(written, 0, written.length, tag), bytes);
-        }
-        if (at < written.length) written[at] = byte;
-        let end = 0;
-        while (end + 3 <= written.length) {
-          end += 3 + (written[end + 1] ?? 0) * 256 + (written[end + 2] ?? 0);
-        }
-        const fits = end === written.length;
-        assertEquals(areExtras(written, 0, written.length), fits);
-        // Searching for an extra ends for any bytes.
-        extraIn(written, 0, written.length, 1);
+      fc.array(fc.tuple(name, text), { minLength: 1, maxLength: 20 }),
+      (entries) => {
+        const headers = new Map(entries);
+        const extras = writeHeaders(headers);
+        if (extras === null) throw new Error("nothing was written");
+        assertEquals(areExtras(extras, 0, extras.length), true);
+        assertEquals(readHeaders(extras, 0, extras.length), headers);
       },
     ),
-    { seed: 3, numRuns: 2_000 },
+    { seed },
   );
 });
 
-Deno.test("readHeaders() decodes the output of writeHeaders()", () => {
-  const text = fc.string({ unit: "grapheme", maxLength: 10 });
-  const name = text.filter((one) => one !== "");
-  fc.assert(fc.property(
-    fc.array(fc.tuple(name, text), { minLength: 1, maxLength: 20 }),
-    (entries) => {
-      const headers = new Map(entries);
-      const extras = writeHeaders(headers);
-      if (extras === null) throw new Error("nothing was written");
-      assertEquals(areExtras(extras, 0, extras.length), true);
-      assertEquals(readHeaders(extras, 0, extras.length), headers);
-    },
-  ));
-});
-
-Deno.test("readHeaders() accepts any bytes, and returns at most 64 headers", () => {
-  fc.assert(fc.property(fc.uint8Array({ maxLength: 2_000 }), (bytes) => {
-    const extras = writeExtras([[EXTRA_HEADERS, bytes]]);
-    assertEquals(readHeaders(extras, 0, extras.length).size <= 64, true);
-  }));
-});
+testSeeds(
+  "readHeaders() accepts any bytes, and returns at most 64 headers",
+  1,
+  (seed) => {
+    fc.assert(
+      fc.property(fc.uint8Array({ maxLength: 2_000 }), (bytes) => {
+        const extras = writeExtras([[EXTRA_HEADERS, bytes]]);
+        assertEquals(readHeaders(extras, 0, extras.length).size <= 64, true);
+      }),
+      { seed },
+    );
+  },
+);

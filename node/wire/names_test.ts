@@ -1,5 +1,6 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import * as fc from "fast-check";
+import { testSeeds } from "../../tests/harness/seeds.ts";
 import { encodeName, Pattern, tokensOf } from "./names.ts";
 import { Topics } from "../interest/recipients.ts";
 
@@ -41,7 +42,7 @@ Deno.test("Pattern.of() accepts wildcards only as whole tokens", () => {
   }
 });
 
-Deno.test("Pattern.matches() agrees with a regular expression", () => {
+testSeeds("Pattern.matches() agrees with a regular expression", 1, (seed) => {
   const token = fc.constantFrom("a", "b", "", "*", "c");
   fc.assert(
     fc.property(
@@ -62,7 +63,7 @@ Deno.test("Pattern.matches() agrees with a regular expression", () => {
         assertEquals(pattern.matches(name), expected.test(name.join(".")));
       },
     ),
-    { seed: 4, numRuns: 2_000 },
+    { seed, numRuns: 2_000 },
   );
 });
 

@@ -1,5 +1,6 @@
 import { assert, assertEquals, assertStrictEquals } from "@std/assert";
 import * as fc from "fast-check";
+import { testSeeds } from "../../tests/harness/seeds.ts";
 import { Slab, SlabPool } from "./slab.ts";
 
 Deno.test("Slab is free after all users have released it, each time it is used", () => {
@@ -40,7 +41,7 @@ Deno.test("SlabPool.take() reuses only free slabs of the requested size", () => 
   assert(pool.take(100) !== first, "it was given twice");
 });
 
-Deno.test("SlabPool never returns a slab that is in use", () => {
+testSeeds("SlabPool never returns a slab that is in use", 1, (seed) => {
   const step = fc.oneof(
     {
       weight: 10,
@@ -81,7 +82,7 @@ Deno.test("SlabPool never returns a slab that is in use", () => {
         }
       }
     }),
-    { seed: 1, numRuns: 300 },
+    { seed, numRuns: 300 },
   );
   assert(again > 100, `only ${again} were used again`);
 });

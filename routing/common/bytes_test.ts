@@ -1,8 +1,9 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import fc from "fast-check";
+import { testSeeds } from "../../tests/harness/seeds.ts";
 import { MalformedError, Reader, Writer } from "./bytes.ts";
 
-Deno.test("Reader reads what Writer wrote", () => {
+testSeeds("Reader reads what Writer wrote", 1, (seed) => {
   fc.assert(
     fc.property(
       fc.nat(0xff),
@@ -24,7 +25,7 @@ Deno.test("Reader reads what Writer wrote", () => {
         reader.end();
       },
     ),
-    { seed: 1 },
+    { seed },
   );
 });
 

@@ -1,4 +1,5 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
+import { testSeeds } from "../../tests/harness/seeds.ts";
 import { Writer } from "../common/bytes.ts";
 import { Liar } from "./_liar.ts";
 import { type Stamp, writeStamp } from "../ordering/stamp.ts";
@@ -261,8 +262,10 @@ Deno.test("pathRouter() runs eight searches at a time", () => {
 
 // -- discover() --
 
-Deno.test("pathRouter().discover() returns every node and a route to each", async () => {
-  for (let seed = 1; seed <= 50; seed++) {
+testSeeds(
+  "pathRouter().discover() returns every node and a route to each",
+  50,
+  async (seed) => {
     const ids = ["a", ...Array.from({ length: 20 }, (_, i) => `n${i}`)];
     const random = seededRandom(seed);
     const links = graph(seed % 2 === 0 ? "degree5" : "random", ids, random);
@@ -285,8 +288,8 @@ Deno.test("pathRouter().discover() returns every node and a route to each", asyn
     paths.a.send(ids.slice(1), bytes("x"));
     paths.network.clock.tick(1000);
     assertEquals(paths.take(REQUEST), []);
-  }
-});
+  },
+);
 
 Deno.test("pathRouter().discover() ends with close(), and in a network of one node", async () => {
   const paths = new Paths(line(2));

@@ -1,4 +1,5 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
+import { testSeeds } from "../../tests/harness/seeds.ts";
 import { Writer } from "../common/bytes.ts";
 import { BEACONS, I_HAVE, writeBroadcastId } from "./packets.ts";
 import { gossipRouter } from "./gossip.ts";
@@ -49,9 +50,6 @@ function reachable(network: VirtualNetwork, start: NodeId): Set<NodeId> {
   return reached;
 }
 
-/** Number of random clusters. `SEEDS=100` tries more. */
-const SEEDS = Number(Deno.env.get("SEEDS") ?? 1);
-
 function payloads(network: VirtualNetwork): { count: number } {
   const seen = { count: 0 };
   network.tap((_from, _to, _packet, lane) => {
@@ -82,8 +80,10 @@ Deno.test("gossipRouter() sends at most 1.1 payloads per node for a broadcast am
 });
 
 for (const how of ["silence", "links"] as const) {
-  Deno.test(`gossipRouter() reaches all connected nodes right after 30 % have crashed: ${how}`, () => {
-    for (let seed = 1; seed <= SEEDS; seed++) {
+  testSeeds(
+    `gossipRouter() reaches all connected nodes right after 30 % have crashed: ${how}`,
+    1,
+    (seed) => {
       const network = cluster(200, seed);
       for (let i = 0; i < 10; i++) {
         network.node(`n${i * 7}`).send("all", new Uint8Array([i]));
@@ -102,8 +102,8 @@ for (const how of ["silence", "links"] as const) {
         assertEquals(last.length, 1, `seed ${seed}: ${id}`);
       }
       assert(connected.size > 120, `${connected.size} connected`);
-    }
-  });
+    },
+  );
 }
 
 Deno.test("gossipRouter() keeps a link whose pings take longer than their interval", () => {

@@ -1,4 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
+import { testSeeds } from "../../tests/harness/seeds.ts";
 import { graph, type GraphKind } from "../sim/graphs.ts";
 import { BROADCAST, kindOf, readRouted, REROUTED, UNICAST } from "./packets.ts";
 import { mapRouter } from "./map.ts";
@@ -13,7 +14,7 @@ const KINDS: readonly GraphKind[] = [
   "degree5",
 ];
 /** Number of random graphs of each kind. `SEEDS=1000` tries more. */
-const GRAPHS = Number(Deno.env.get("SEEDS") ?? 15);
+const GRAPHS = 15;
 
 /** A settled network of a random size, and the packets sent since then. */
 function settled(kind: GraphKind, seed: number): {
@@ -58,8 +59,10 @@ function distances(
 }
 
 for (const kind of KINDS) {
-  Deno.test(`mapRouter() on ${GRAPHS} graphs (${kind}) broadcasts with N − 1 packets`, () => {
-    for (let seed = 1; seed <= GRAPHS; seed++) {
+  testSeeds(
+    `mapRouter() on random graphs (${kind}) broadcasts with N − 1 packets`,
+    GRAPHS,
+    (seed) => {
       const { network, ids, links, count } = settled(kind, seed);
       const origin = ids[seed % ids.length] ?? "";
       const payload = new Uint8Array([seed]);
@@ -78,11 +81,13 @@ for (const kind of KINDS) {
       }
       network.clock.tick(1000);
       assertEquals(count(UNICAST), hops);
-    }
-  });
+    },
+  );
 
-  Deno.test(`mapRouter() on ${GRAPHS} graphs (${kind}) broadcasts to each node once while links end`, () => {
-    for (let seed = 1; seed <= GRAPHS; seed++) {
+  testSeeds(
+    `mapRouter() on random graphs (${kind}) broadcasts to each node once while links end`,
+    GRAPHS,
+    (seed) => {
       const { network, ids, links, count } = settled(kind, seed);
       const { random } = network;
       const ended = links.filter(() => random() < 0.2);
@@ -108,12 +113,14 @@ for (const kind of KINDS) {
       const most = 2 * links.length + ids.length - 1;
       assert(count(BROADCAST) <= most, `${count(BROADCAST)} of ${most}`);
       assert(count(REROUTED) <= ended.length * ids.length);
-    }
-  });
+    },
+  );
 }
 
-Deno.test("mapRouter() sends no packet along a path that contains a node twice", () => {
-  for (let seed = 1; seed <= GRAPHS; seed++) {
+testSeeds(
+  "mapRouter() sends no packet along a path that contains a node twice",
+  GRAPHS,
+  (seed) => {
     const { network, ids, links } = settled("degree5", seed);
     const { random } = network;
     const steps = new Set<string>();
@@ -136,5 +143,5 @@ Deno.test("mapRouter() sends no packet along a path that contains a node twice",
     }
     network.clock.tick(3000);
     assert(steps.size > 0);
-  }
-});
+  },
+);

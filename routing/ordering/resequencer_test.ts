@@ -1,4 +1,5 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
+import { testSeeds } from "../../tests/harness/seeds.ts";
 import { MalformedError, Reader, Writer } from "../common/bytes.ts";
 import { Resequencer, ROUTER_SERIES } from "./resequencer.ts";
 import { WINDOW } from "./number_series.ts";
@@ -302,8 +303,10 @@ Deno.test("Resequencer reports missing packets at the end of a series after 30 s
   }
 });
 
-Deno.test("Resequencer delivers in order and once, and counts missing packets, for random losses and delays", () => {
-  for (let seed = 1; seed <= 300; seed++) {
+testSeeds(
+  "Resequencer delivers in order and once, and counts missing packets, for random losses and delays",
+  300,
+  (seed) => {
     const random = seededRandom(seed);
     const { one, two } = pair();
     two.order.compareCounts(one.order.nextStamp("two", "control"));
@@ -334,8 +337,8 @@ Deno.test("Resequencer delivers in order and once, and counts missing packets, f
       missed <= lost && missed >= lost - 3,
       `${seed}: ${missed} of ${lost}`,
     );
-  }
-});
+  },
+);
 
 // -- Restarts --
 

@@ -1,4 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
+import { testSeeds } from "../../tests/harness/seeds.ts";
 import { graph, type GraphKind } from "./graphs.ts";
 import { seededRandom } from "../common/random.ts";
 
@@ -48,14 +49,16 @@ Deno.test("graph() returns the number of links of each kind", () => {
   assertEquals([count("mesh"), count("tree")], [190, 19]);
 });
 
-Deno.test("graph() gives no node more than five links in degree5", () => {
-  for (let seed = 0; seed < 50; seed++) {
+testSeeds(
+  "graph() gives no node more than five links in degree5",
+  50,
+  (seed) => {
     const links = graph("degree5", idsOf(60), seededRandom(seed));
     const degrees = new Map<string, number>();
     for (const id of links.flat()) degrees.set(id, (degrees.get(id) ?? 0) + 1);
     assertEquals(Math.max(...degrees.values()), 5);
-  }
-});
+  },
+);
 
 Deno.test("graph() depends on the random numbers", () => {
   const links = (seed: number) =>

@@ -1,4 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
+import { testSeeds } from "../../tests/harness/seeds.ts";
 import { gossipRouter } from "../gossip/gossip.ts";
 import { hopRouter } from "../flood/hop.ts";
 import { pathRouter } from "../flood/path.ts";
@@ -34,15 +35,17 @@ const KINDS: readonly GraphKind[] = [
   "random",
 ];
 /** Number of random graphs. `SEEDS=1000` tries more. */
-const GRAPHS = Number(Deno.env.get("SEEDS") ?? 50);
+const GRAPHS = 50;
 
 function flood(nodes: number, links: number): number {
   return 2 * links - (nodes - 1);
 }
 
 for (const { name, make, cost } of ROUTERS) {
-  Deno.test(`${name}() broadcasts to each node once on ${GRAPHS} graphs, at its documented cost`, () => {
-    for (let seed = 1; seed <= GRAPHS; seed++) {
+  testSeeds(
+    `${name}() broadcasts to each node once on random graphs, at its documented cost`,
+    GRAPHS,
+    (seed) => {
       const random = seededRandom(seed);
       const kind = KINDS[seed % KINDS.length] ?? "ring";
       const ids = idsOf(3 + Math.floor(random() * 22));
@@ -67,11 +70,13 @@ for (const { name, make, cost } of ROUTERS) {
       }
       const most = 3 * cost(ids.length, links.length);
       assert(packets <= most, `${at}: ${packets} packets of ${most}`);
-    }
-  });
+    },
+  );
 
-  Deno.test(`${name}() delivers unicasts between all nodes on ${GRAPHS / 5} graphs`, () => {
-    for (let seed = 1; seed <= GRAPHS / 5; seed++) {
+  testSeeds(
+    `${name}() delivers unicasts between all nodes on random graphs`,
+    GRAPHS / 5,
+    (seed) => {
       const random = seededRandom(seed);
       const kind = KINDS[seed % KINDS.length] ?? "ring";
       const ids = idsOf(3 + Math.floor(random() * 12));
@@ -93,13 +98,15 @@ for (const { name, make, cost } of ROUTERS) {
         );
         assertEquals(undelivered, []);
       }
-    }
-  });
+    },
+  );
 }
 
 for (const { name, make } of ROUTERS) {
-  Deno.test(`${name}() reports every lost packet while links open and close`, () => {
-    for (let seed = 1; seed <= GRAPHS / 5; seed++) {
+  testSeeds(
+    `${name}() reports every lost packet while links open and close`,
+    GRAPHS / 5,
+    (seed) => {
       const random = seededRandom(seed);
       const ids = idsOf(4 + Math.floor(random() * 8));
       const kind = KINDS[seed % KINDS.length] ?? "ring";
@@ -122,8 +129,8 @@ for (const { name, make } of ROUTERS) {
       for (const [a, b] of links) network.connect(a, b);
       network.clock.tick(30_000);
       traffic.check(`seed ${seed}: ${kind}`);
-    }
-  });
+    },
+  );
 }
 
 /**

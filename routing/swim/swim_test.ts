@@ -1,4 +1,5 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
+import { testSeeds } from "../../tests/harness/seeds.ts";
 import {
   alive,
   Bench,
@@ -1059,9 +1060,11 @@ Deno.test("swim() notices on a small side of a partition as quickly as on the ot
   }
 });
 
-Deno.test("swim() notices a partition on a side with few nodes within 10 s, whatever the seed", () => {
-  for (const cutOff of [2, 3]) {
-    for (let seed = 1; seed <= 20; seed++) {
+testSeeds(
+  "swim() notices a partition on a side with few nodes within 10 s, whatever the seed",
+  20,
+  (seed) => {
+    for (const cutOff of [2, 3]) {
       const network = cluster(10, { seed });
       const ids = network.nodes.map(({ id }) => id);
       const side = ids.slice(0, cutOff);
@@ -1070,8 +1073,8 @@ Deno.test("swim() notices a partition on a side with few nodes within 10 s, what
       const left = side.map((id) => network.node(id).members.size);
       assertEquals(left, side.map(() => cutOff - 1), `seed ${seed}`);
     }
-  }
-});
+  },
+);
 
 Deno.test("swim() keeps all members after all nodes were busy at the same time", () => {
   for (const [stalls, length] of [[1, 2000], [8, 1000]] as const) {
@@ -1093,8 +1096,10 @@ Deno.test("swim() keeps all members after all nodes were busy at the same time",
   }
 });
 
-Deno.test("swim() notices a silent crash within 15 s after all nodes were busy", () => {
-  for (let seed = 1; seed <= 10; seed++) {
+testSeeds(
+  "swim() notices a silent crash within 15 s after all nodes were busy",
+  10,
+  (seed) => {
     const network = cluster(5, { seed });
     network.play(
       network.nodes.map(({ id }) => ({
@@ -1108,8 +1113,8 @@ Deno.test("swim() notices a silent crash within 15 s after all nodes were busy",
     network.node("n4").crash("silence");
     const ms = network.clock.until(() => isOneView(network), 30_000);
     assert(ms <= 15_000, `seed ${seed}: ${ms} ms`);
-  }
-});
+  },
+);
 
 Deno.test("swim() reunites the sides of a healed partition", () => {
   for (const how of ["silence", "links", "one-way"] as const) {

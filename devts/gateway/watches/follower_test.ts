@@ -6,6 +6,7 @@ import type {
 } from "@devts/node/objects/internal";
 import { VirtualClock } from "@devts/routing/testing";
 import fc from "fast-check";
+import { testSeeds } from "../../../tests/harness/seeds.ts";
 import { cursorOf } from "./cursors.ts";
 import { Follower, journalsOf } from "./follower.ts";
 import { type Journals, MAX_IDLE_OF_USER, RETENTION } from "./journals.ts";
@@ -132,7 +133,7 @@ for (const hasFaults of [false, true]) {
   const what = hasFaults
     ? "its state and events stay in step through faults"
     : "it gets the state once";
-  Deno.test(`wherever a client renews, ${what}`, async () => {
+  testSeeds(`wherever a client renews, ${what}`, 1, async (seed) => {
     const kinds = [
       "emit",
       "emit",
@@ -185,7 +186,7 @@ for (const hasFaults of [false, true]) {
           ]);
         },
       ),
-      { seed: 1, numRuns: 150 },
+      { seed, numRuns: 150 },
     );
   });
 }

@@ -1,10 +1,10 @@
 /** Queues with `fair`: against the model, and in scenarios that each find a planted fault. */
 import { assert, assertEquals, assertRejects } from "@std/assert";
+import { testSeeds } from "../../../tests/harness/seeds.ts";
 import {
   importMutant,
   type Mutation,
 } from "../../../node/coordination/tests/_mutant.ts";
-import { FROM, rounds } from "../../../tests/harness/seeds.ts";
 import { jobsWith } from "../jobs.ts";
 import { SIZES, type Sizes } from "../owner/sizes.ts";
 import type { AddOptions } from "../types.ts";
@@ -180,8 +180,10 @@ Deno.test("a group needs fair, and is a short text", async () => {
   }
 });
 
-Deno.test("a fair queue does what its model allows, also if deploys switch fair off and on", async () => {
-  for (let seed = FROM; seed < FROM + rounds(3); seed++) {
+testSeeds(
+  "a fair queue does what its model allows, also if deploys switch fair off and on",
+  3,
+  async (seed) => {
     await runQueue({ jobsWith, sizes: TINY }, seed, true);
-  }
-});
+  },
+);

@@ -1,10 +1,14 @@
 /** Compares queues with their model, and plants a fault for each rule of long queues. `SEEDS=1000` runs many seeds. */
 import { assert } from "@std/assert";
 import {
+  ARE_USUAL_SEEDS,
+  testSeedLoop,
+  testSeeds,
+} from "../../../tests/harness/seeds.ts";
+import {
   importMutant,
   type Mutation,
 } from "../../../node/coordination/tests/_mutant.ts";
-import { FROM, rounds } from "../../../tests/harness/seeds.ts";
 import { jobsWith } from "../jobs.ts";
 import { SIZES, type Sizes } from "../owner/sizes.ts";
 import { TINY } from "./_database_cluster.ts";
@@ -14,32 +18,43 @@ import { runQueue } from "./_simulation.ts";
 const MISSES = 150;
 const PACKED = { ...TINY, pack: { least: 2, most: 6 } };
 
-Deno.test("a short queue does what its model does, and stores no indexes", async () => {
-  const sizes = { ...SIZES, crowd: TINY.crowd };
-  for (let seed = FROM; seed < FROM + rounds(4); seed++) {
+testSeeds(
+  "a short queue does what its model does, and stores no indexes",
+  4,
+  async (seed) => {
+    const sizes = { ...SIZES, crowd: TINY.crowd };
     const { long, starts } = await runQueue({ jobsWith, sizes }, seed);
     assert(long === 0 && starts > 0, `seed ${seed}`);
-  }
-});
+  },
+);
 
-Deno.test("a long queue with a tiny cache does the same, and becomes short again", async () => {
-  let misses = 0;
-  for (let seed = FROM; seed < FROM + rounds(12); seed++) {
-    const { long, shrunk } = await runQueue({ jobsWith, sizes: TINY }, seed);
-    if (long === 0 || shrunk === 0) misses++;
-  }
-  assert(misses <= rounds(12) / 20, `${misses} queues were never long`);
-});
+testSeedLoop(
+  "a long queue with a tiny cache does the same, and becomes short again",
+  12,
+  async (seeds) => {
+    let misses = 0;
+    for (const seed of seeds) {
+      const { long, shrunk } = await runQueue({ jobsWith, sizes: TINY }, seed);
+      if (long === 0 || shrunk === 0) misses++;
+    }
+    if (ARE_USUAL_SEEDS) {
+      assert(
+        misses === 0,
+        `${misses} queues were never long`,
+      );
+    }
+  },
+);
 
-Deno.test("so does one that reads ahead", async () => {
+testSeeds("so does one that reads ahead", 4, async (seed) => {
   const sizes = { ...TINY, ahead: 3_000 };
-  for (let seed = FROM; seed < FROM + rounds(4); seed++) {
-    await runQueue({ jobsWith, sizes }, seed);
-  }
+  await runQueue({ jobsWith, sizes }, seed);
 });
 
-Deno.test("so does one with packs: short or long, and fair or not", async () => {
-  for (let seed = FROM; seed < FROM + rounds(6); seed++) {
+testSeeds(
+  "so does one with packs: short or long, and fair or not",
+  6,
+  async (seed) => {
     // With a minimum of 1, no write is small, and packs last.
     const pack = { least: 1 + seed % 2, most: 6 };
     const sizes = { ...seed % 5 === 0 ? SIZES : TINY, pack };
@@ -49,8 +64,8 @@ Deno.test("so does one with packs: short or long, and fair or not", async () => 
       seed % 3 === 0,
     );
     assert(packed > 0, `seed ${seed}`);
-  }
-});
+  },
+);
 
 /** The faults, each with a seed that is known to find it. */
 const FAULTS: Readonly<Record<string, readonly [number, Mutation, Sizes?]>> = {

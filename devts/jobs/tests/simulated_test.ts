@@ -4,8 +4,8 @@ import { memoryRegisters } from "@devts/node/coordination";
 import { databaseStorage } from "@devts/node/internal";
 import { simulateStore } from "@devts/node/testing";
 import { seededRandom } from "@devts/routing/testing";
+import { testSeeds } from "../../../tests/harness/seeds.ts";
 import { MemoryDatabase } from "../../../node/database/_memory.ts";
-import { FROM, rounds } from "../../../tests/harness/seeds.ts";
 import { type Jobs, jobs } from "../mod.ts";
 import { jobsWith } from "../jobs.ts";
 import { isLong, TINY } from "./_database_cluster.ts";
@@ -77,18 +77,18 @@ async function run(
   return wasLong;
 }
 
-Deno.test("jobs() does all jobs that were added, whatever fails", async () => {
-  for (let seed = FROM; seed < FROM + rounds(2); seed++) await run(seed, false);
+testSeeds(
+  "jobs() does all jobs that were added, whatever fails",
+  2,
+  async (seed) => {
+    await run(seed, false);
+  },
+);
+
+testSeeds("so does a long queue with a tiny cache", 3, async (seed) => {
+  assert(await run(seed, true), `with seed ${seed}, the queue stays short`);
 });
 
-Deno.test("so does a long queue with a tiny cache", async () => {
-  for (let seed = FROM; seed < FROM + rounds(3); seed++) {
-    assert(await run(seed, true), `with seed ${seed}, the queue stays short`);
-  }
-});
-
-Deno.test("so does a queue whose commits are slow", async () => {
-  for (let seed = FROM; seed < FROM + rounds(2); seed++) {
-    await run(seed, true, true);
-  }
+testSeeds("so does a queue whose commits are slow", 2, async (seed) => {
+  await run(seed, true, true);
 });

@@ -1,8 +1,8 @@
 /** Each rule of `README.md` has a scenario in virtual time, and a planted fault that the scenario must find. */
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { seededRandom, VirtualClock } from "@devts/routing/testing";
+import { testSeeds } from "../../../tests/harness/seeds.ts";
 import { importMutant } from "../../../node/coordination/tests/_mutant.ts";
-import { FROM, rounds } from "../../../tests/harness/seeds.ts";
 import { type Fate, MemoryRelay } from "./_memory_store.ts";
 import { Inbox } from "./inbox.ts";
 import { bodyOf, writePacket } from "./segments.ts";
@@ -268,14 +268,13 @@ for (const [rule, [check, file, code, fault]] of Object.entries(RULES)) {
   });
 }
 
-Deno.test("bytes arrive once and in order, whichever statements fail", async (t) => {
-  for (let seed = FROM; seed < FROM + rounds(10); seed++) {
-    await t.step(
-      `seed ${seed}`,
-      async () => await failingStatements(await pairOf(Inbox, seed)),
-    );
-  }
-});
+testSeeds(
+  "bytes arrive once and in order, whichever statements fail",
+  10,
+  async (seed) => {
+    await failingStatements(await pairOf(Inbox, seed));
+  },
+);
 
 Deno.test("polling speeds up with the traffic, and slows down without", async () => {
   const pair = await pairOf(Inbox);

@@ -1,8 +1,9 @@
 import { assertEquals } from "@std/assert";
 import fc from "fast-check";
+import { testSeeds } from "../../../tests/harness/seeds.ts";
 import { bodyOf, readPacket, type Segment, writePacket } from "./segments.ts";
 
-const SEED = { seed: 1, numRuns: 500 };
+const CASES = 500;
 const uint32 = fc.integer({ min: 0, max: 2 ** 32 - 1 });
 
 function segmentOf(
@@ -24,34 +25,38 @@ const segments = fc.array(fc.oneof(
   ),
 ));
 
-Deno.test("a packet reads back as it was written", () => {
+testSeeds("a packet reads back as it was written", 1, (seed) => {
   fc.assert(
     fc.property(
       segments,
       (all) => assertEquals(readPacket(writePacket(all)), all),
     ),
-    SEED,
+    { seed, numRuns: CASES },
   );
 });
 
-Deno.test("a damaged or cut packet is refused, or is exactly that of other segments", () => {
-  fc.assert(
-    fc.property(
-      segments,
-      fc.nat(),
-      fc.nat(255),
-      fc.nat(20),
-      (all, at, byte, cut) => {
-        const whole = writePacket(all);
-        whole[at % whole.length] = byte;
-        const bytes = whole.slice(0, Math.max(0, whole.length - cut));
-        const read = readPacket(bytes);
-        if (read !== null) assertEquals(writePacket(read), bytes);
-      },
-    ),
-    SEED,
-  );
-});
+testSeeds(
+  "a damaged or cut packet is refused, or is exactly that of other segments",
+  1,
+  (seed) => {
+    fc.assert(
+      fc.property(
+        segments,
+        fc.nat(),
+        fc.nat(255),
+        fc.nat(20),
+        (all, at, byte, cut) => {
+          const whole = writePacket(all);
+          whole[at % whole.length] = byte;
+          const bytes = whole.slice(0, Math.max(0, whole.length - cut));
+          const read = readPacket(bytes);
+          if (read !== null) assertEquals(writePacket(read), bytes);
+        },
+      ),
+      { seed, numRuns: CASES },
+    );
+  },
+);
 
 Deno.test("the format of version 1 stays the same", () => {
   const segment = {

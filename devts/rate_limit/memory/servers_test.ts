@@ -8,12 +8,12 @@ import {
   type VirtualMachine,
   VirtualNetwork,
 } from "@devts/routing/testing";
+import { testSeeds } from "../../../tests/harness/seeds.ts";
 import {
   importMutant,
   type Mutation,
 } from "../../../node/coordination/tests/_mutant.ts";
 import { GUEST, protocolWithGuest } from "../../../node/tests/_guests.ts";
-import { FROM, rounds } from "../../../tests/harness/seeds.ts";
 import { type RateLimit, rateLimit } from "../mod.ts";
 import { CALL, MERGE } from "./messages.ts";
 
@@ -142,11 +142,13 @@ async function deploy(cluster: Cluster): Promise<void> {
   assert(longest < 600, `a call took ${longest} ms`);
 }
 
-Deno.test("rateLimit() keeps its counts through scaling and a rolling deploy", async () => {
-  for (let seed = FROM; seed < FROM + rounds(3); seed++) {
+testSeeds(
+  "rateLimit() keeps its counts through scaling and a rolling deploy",
+  3,
+  async (seed) => {
     await deploy(new Cluster(seed));
-  }
-});
+  },
+);
 
 /** Kills three of four servers, one after the other. */
 async function kill(cluster: Cluster): Promise<void> {

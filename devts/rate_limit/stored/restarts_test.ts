@@ -7,7 +7,7 @@ import {
   type VirtualMachine,
   VirtualNetwork,
 } from "@devts/routing/testing";
-import { FROM, rounds } from "../../../tests/harness/seeds.ts";
+import { testSeeds } from "../../../tests/harness/seeds.ts";
 import { type RateLimit, rateLimit } from "../mod.ts";
 
 const voters = ["a", "b", "c"];
@@ -73,8 +73,10 @@ Deno.test("rateLimit() continues with the counts of the last server after two ha
   assertEquals(await servers.takeAll("bob"), LIMIT);
 });
 
-Deno.test("rateLimit() continues once all servers run, however soon they were restarted one after the other", async () => {
-  for (let seed = FROM; seed < FROM + rounds(6); seed++) {
+testSeeds(
+  "rateLimit() continues once all servers run, however soon they were restarted one after the other",
+  6,
+  async (seed) => {
     const random = seededRandom(seed);
     const time = (): number => 5_000 * random() ** 3;
     const servers = new Servers(seed);
@@ -86,5 +88,5 @@ Deno.test("rateLimit() continues once all servers run, however soon they were re
     await servers.ready(`FROM=${seed}`);
     const allowed = await servers.takeAll("ada");
     assert(allowed > 0 && allowed <= LIMIT, `${allowed} calls: FROM=${seed}`);
-  }
-});
+  },
+);

@@ -8,11 +8,11 @@ import {
   type VirtualMachine,
   VirtualNetwork,
 } from "@devts/routing/testing";
+import { testSeeds } from "../../../tests/harness/seeds.ts";
 import {
   importMutant,
   type Mutation,
 } from "../../../node/coordination/tests/_mutant.ts";
-import { FROM, rounds } from "../../../tests/harness/seeds.ts";
 import { type RateLimit, rateLimit } from "../mod.ts";
 
 const SERVERS = ["a", "b", "c", "d"];
@@ -80,18 +80,16 @@ async function run(create: typeof rateLimit, seed: number): Promise<Allowed[]> {
 }
 
 /** Checks that no window has more allowed calls than the limit. */
-async function check(create: typeof rateLimit, seeds: number): Promise<void> {
-  for (let seed = FROM; seed < FROM + seeds; seed++) {
-    const allowed = await run(create, seed);
-    const isEnough = allowed.length > RULE.limit / 2;
-    assert(isEnough, `only ${allowed.length} calls were allowed`);
-    for (const [start] of allowed) {
-      const inside = allowed.filter(([begin, end]) =>
-        begin >= start && end < start + RULE.window
-      );
-      const text = `${inside.length} calls from ${start} ms on: FROM=${seed}`;
-      assert(inside.length <= RULE.limit, text);
-    }
+async function check(create: typeof rateLimit, seed: number): Promise<void> {
+  const allowed = await run(create, seed);
+  const isEnough = allowed.length > RULE.limit / 2;
+  assert(isEnough, `only ${allowed.length} calls were allowed`);
+  for (const [start] of allowed) {
+    const inside = allowed.filter(([begin, end]) =>
+      begin >= start && end < start + RULE.window
+    );
+    const text = `${inside.length} calls from ${start} ms on`;
+    assert(inside.length <= RULE.limit, text);
   }
 }
 
@@ -104,8 +102,11 @@ const FAULTS: readonly Omit<Mutation, "file">[] = [
   },
 ];
 
-Deno.test("rateLimit() never allows more than its limit, whatever the clocks of servers that come and go", () =>
-  check(rateLimit, rounds(1)));
+testSeeds(
+  "rateLimit() never allows more than its limit, whatever the clocks of servers that come and go",
+  1,
+  (seed) => check(rateLimit, seed),
+);
 
 for (const { code, fault } of FAULTS) {
   Deno.test(`the test finds ${fault} in place of ${code}`, async () => {
@@ -113,7 +114,15 @@ for (const { code, fault } of FAULTS) {
     const mutation = { file: "count.ts", code, fault, folder };
     const parts = await importMutant(mutation, "mod.ts");
     assert(hasLimit(parts));
-    await assertRejects(() => check(parts.rateLimit, 20), Error, "calls from");
+    await assertRejects(
+      async () => {
+        for (let seed = 1; seed <= 20; seed++) {
+          await check(parts.rateLimit, seed);
+        }
+      },
+      Error,
+      "calls from",
+    );
   });
 }
 

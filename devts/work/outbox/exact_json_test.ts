@@ -1,17 +1,18 @@
 import { assertEquals } from "@std/assert";
 import fc from "fast-check";
+import { testSeeds } from "../../../tests/harness/seeds.ts";
 import { parseExactly } from "./exact_json.ts";
 
-const RUNS = { seed: 1, numRuns: 1_000 };
+const CASES = 1_000;
 
-Deno.test("every integer of 64 bits keeps its digits", () => {
+testSeeds("every integer of 64 bits keeps its digits", 1, (seed) => {
   const integer = fc.bigInt(-(2n ** 63n), 2n ** 64n - 1n);
   fc.assert(
     fc.property(integer, fc.constantFrom("", ".00"), (n, zeros) => {
       const expected = Number.isSafeInteger(Number(n)) ? Number(n) : n;
       assertEquals(parseExactly(`{"id": [${n}${zeros}]}`), { id: [expected] });
     }),
-    RUNS,
+    { seed, numRuns: CASES },
   );
 });
 
@@ -31,7 +32,7 @@ Deno.test("a float just outside of 64 bits stays a number", () => {
   );
 });
 
-Deno.test("all other JSON is read as usual", () => {
+testSeeds("all other JSON is read as usual", 1, (seed) => {
   fc.assert(
     fc.property(fc.jsonValue(), (value) => {
       const text = JSON.stringify([
@@ -42,6 +43,6 @@ Deno.test("all other JSON is read as usual", () => {
       fc.pre(!/[[,:]-?\d{16}/.test(text));
       assertEquals(parseExactly(text), JSON.parse(text));
     }),
-    RUNS,
+    { seed, numRuns: CASES },
   );
 });

@@ -1,6 +1,7 @@
 /** Runs the protocol of the outbox with random delays and crashes, and with a planted fault for each rule. */
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import type { OutboxRow, OutboxStep } from "@devts/node/internal";
+import { testSeeds } from "../../../tests/harness/seeds.ts";
 import { Log } from "../../../node/tests/_support.ts";
 import { countOnce } from "./count.ts";
 import { Mover } from "./mover.ts";
@@ -149,12 +150,15 @@ async function simulate(seed: number, fault?: Fault): Promise<void> {
   assertEquals(added.length, 45);
 }
 
-async function search(fault?: Fault): Promise<void> {
+async function search(fault: Fault): Promise<void> {
   for (let seed = 1; seed <= 200; seed++) await simulate(seed * 7_919, fault);
 }
 
-Deno.test("each committed row is added and counted once, and after those that were committed before it began", () =>
-  search());
+testSeeds(
+  "each committed row is added and counted once, and after those that were committed before it began",
+  200,
+  (seed) => simulate(seed * 7_919),
+);
 
 for (const [at, fault] of FAULTS.entries()) {
   Deno.test(`the search finds that ${fault}`, async () => {

@@ -1,7 +1,7 @@
 /** Functions that race waits at random. The test runs a few seeds; `SEEDS=1000` runs many. */
 import { assertEquals, assertMatch } from "@std/assert";
 import fc from "fast-check";
-import { FROM, rounds } from "../../../tests/harness/seeds.ts";
+import { testSeeds } from "../../../tests/harness/seeds.ts";
 import type { Step } from "../mod.ts";
 import { LENIENT, SAFE } from "../rule_sets.ts";
 import type { Controls } from "../run/context.ts";
@@ -118,7 +118,7 @@ const CASES = [
 ] as const;
 
 for (const [name, ruleSet, program] of CASES) {
-  Deno.test(name, async () => {
+  testSeeds(name, 1, async (seed) => {
     await using lab = new Lab();
     lab.ruleSet = ruleSet;
     const flow = await lab.deploy(program, { keep: 3 * DAY });
@@ -138,6 +138,6 @@ for (const [name, ruleSet, program] of CASES) {
       if (error) assertMatch(error.message, /use step\.race/);
       else assertEquals((await flow.result(id)).sort(), sent.sort());
     });
-    await fc.assert(getsAll, { seed: FROM, numRuns: rounds(10) });
+    await fc.assert(getsAll, { seed, numRuns: 10 });
   });
 }

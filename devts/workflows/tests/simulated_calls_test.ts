@@ -1,21 +1,23 @@
 /** `step.call` and `publish` in virtual time, with faults. The test runs a few seeds; `SEEDS=1000` runs many. */
 import { assertMatch, assertRejects } from "@std/assert";
+import { testSeeds } from "../../../tests/harness/seeds.ts";
 import { importMutant } from "../../../node/coordination/tests/_mutant.ts";
-import { FROM, rounds } from "../../../tests/harness/seeds.ts";
 import { LENIENT, SAFE } from "../rule_sets.ts";
 import { Runner } from "../run/runner.ts";
 import { workflowWith } from "../workflow.ts";
 import { type KindName, KINDS } from "./_families.ts";
 import { type Modules, simulateFamilies } from "./_family_simulation.ts";
 
-Deno.test("parents and children end as they should, and have each effect once, whatever fails", async () => {
-  const kinds = Object.keys(KINDS) as KindName[];
-  for (let seed = FROM; seed < FROM + rounds(2); seed++) {
+testSeeds(
+  "parents and children end as they should, and have each effect once, whatever fails",
+  2,
+  async (seed) => {
+    const kinds = Object.keys(KINDS) as KindName[];
     // Four seeds have both rule sets with both storages.
     const ruleSet = seed % 4 < 2 ? SAFE : LENIENT;
     await simulateFamilies({ workflowWith, Runner }, seed, kinds, ruleSet);
-  }
-});
+  },
+);
 
 /** For each rule of the README: a file, the code that keeps the rule, a fault in its place, and the runs that show it. */
 const RULES: Readonly<

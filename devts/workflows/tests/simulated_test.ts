@@ -1,21 +1,23 @@
 /** Workflows in virtual time, with faults. The test runs a few seeds; `SEEDS=1000` runs many. */
 import { assertMatch } from "@std/assert";
+import { testSeeds } from "../../../tests/harness/seeds.ts";
 import { importMutant } from "../../../node/coordination/tests/_mutant.ts";
-import { FROM, rounds } from "../../../tests/harness/seeds.ts";
 import { workflowWith } from "../workflow.ts";
 import { type Script, simulate } from "./_simulation.ts";
 
 /** Number of seeds in which a planted fault must show. */
 const SEARCH = 20;
 
-Deno.test("runs end as they should, and repeat no completed step, whatever fails", async () => {
-  for (let seed = FROM; seed < FROM + rounds(2); seed++) {
+testSeeds(
+  "runs end as they should, and repeat no completed step, whatever fails",
+  2,
+  async (seed) => {
     // Four seeds have both rule sets with both storages.
     const isSafe = seed % 4 >= 2;
     await simulate(workflowWith, seed, "run", isSafe);
     await simulate(workflowWith, seed, "runPauses", !isSafe);
-  }
-});
+  },
+);
 
 /** For each rule of the README: a file, the code that keeps the rule, a fault in its place, and what that causes. */
 const RULES: Readonly<

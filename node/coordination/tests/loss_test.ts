@@ -1,6 +1,7 @@
 /** Voters that lose a majority of their disks, in virtual time. Afterwards, all must decide together again. */
 import { assert, assertEquals, assertRejects, fail } from "@std/assert";
 import { seededRandom, VirtualClock } from "@devts/routing/testing";
+import { testSeeds } from "../../../tests/harness/seeds.ts";
 import { Disk } from "../../sim/disk.ts";
 import { memoryStorage } from "../../storage/memory.ts";
 import {
@@ -19,7 +20,6 @@ import { Voter } from "../paxos/voter.ts";
 import { VoterRegisters } from "../paxos/voters.ts";
 import type { MessageKind, MessageResult } from "../paxos/voters_context.ts";
 
-const SEEDS = Number(Deno.env.get("SEEDS") || 20);
 /** Time in which new voters meet, in ms. */
 const FOUNDING = 8_000;
 const THREE = ["a", "b", "c"];
@@ -190,11 +190,13 @@ async function requestLate(parts: VoterParts): Promise<void> {
 Deno.test("voters that accept a loss keep their votes after late join requests", () =>
   requestLate({ VoterRegisters }));
 
-Deno.test("voters that accept a loss decide together again, however many have lost their disks", async () => {
-  for (let seed = 1; seed <= SEEDS; seed++) {
+testSeeds(
+  "voters that accept a loss decide together again, however many have lost their disks",
+  20,
+  async (seed) => {
     await restartAtRandom({ VoterRegisters }, seed);
-  }
-});
+  },
+);
 
 Deno.test("a voter that begins again does not decide beside those that it has given votes", () =>
   loseWhileGrowing({ VoterRegisters }));

@@ -3,6 +3,7 @@
  * Each rule of the protocol is also broken on purpose, to show that the simulation finds it.
  */
 import { assert } from "@std/assert";
+import { testSeeds } from "../../../tests/harness/seeds.ts";
 import { CoordinationError } from "../errors.ts";
 import { Locks } from "../locks.ts";
 import {
@@ -16,45 +17,48 @@ import { type LeaseParts, runLeases } from "./_leases.ts";
 import { hasVoters, runVoters } from "./_voters.ts";
 import { VoterRegisters } from "../paxos/voters.ts";
 
-/** The first seed, and the number of seeds if `SEEDS` does not say it. */
-const FROM = Number(Deno.env.get("FROM") || 1);
-const seedsOr = (usual: number): number =>
-  Number(Deno.env.get("SEEDS") || usual);
-
 /** Maximum number of seeds that may be needed to find a planted fault. */
 const MAX_SEARCH = 1_500;
 
-Deno.test("two nodes never hold a lock at once, whatever happens to their clocks", async () => {
-  const parts = { Locks, CoordinationError };
-  for (let seed = FROM; seed < FROM + seedsOr(5); seed++) {
+testSeeds(
+  "two nodes never hold a lock at once, whatever happens to their clocks",
+  5,
+  async (seed) => {
+    const parts = { Locks, CoordinationError };
     const { broken } = await runLeases(parts, seed);
     assert(broken === null, `Seed ${seed}: ${broken}`);
-  }
-});
+  },
+);
 
-Deno.test("voters agree, whatever happens to messages, machines and disks", async () => {
-  for (let seed = FROM; seed < FROM + seedsOr(10); seed++) {
+testSeeds(
+  "voters agree, whatever happens to messages, machines and disks",
+  10,
+  async (seed) => {
     const { broken } = await runVoters({ VoterRegisters }, seed);
     assert(broken === null, `Seed ${seed}: ${broken}`);
-  }
-});
+  },
+);
 
-Deno.test("a single voter gets others beside it, whatever happens meanwhile", async () => {
-  for (let seed = FROM; seed < FROM + seedsOr(10); seed++) {
+testSeeds(
+  "a single voter gets others beside it, whatever happens meanwhile",
+  10,
+  async (seed) => {
     const { broken } = await runVoters({ VoterRegisters }, seed, {
       grows: true,
     });
     assert(broken === null, `Seed ${seed}: ${broken}`);
-  }
-});
+  },
+);
 
-Deno.test("voters that accept a loss lose nothing while a majority have their disks", async () => {
-  for (let seed = FROM; seed < FROM + seedsOr(10); seed++) {
+testSeeds(
+  "voters that accept a loss lose nothing while a majority have their disks",
+  10,
+  async (seed) => {
     const options = { acceptsLoss: true, grows: seed % 2 === 1 };
     const { broken } = await runVoters({ VoterRegisters }, seed, options);
     assert(broken === null, `Seed ${seed}: ${broken}`);
-  }
-});
+  },
+);
 
 /** Searches for a seed with which a simulation finds a planted fault. */
 async function find(

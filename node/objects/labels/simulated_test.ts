@@ -1,5 +1,6 @@
 /** Searches agree with a model. The test runs one seed on each storage; `SEEDS=100` runs many. */
 import { assertMatch, fail } from "@std/assert";
+import { testSeeds } from "../../../tests/harness/seeds.ts";
 import {
   importMutant,
   type Mutation,
@@ -14,8 +15,6 @@ import {
   type Step,
 } from "./_simulation.ts";
 
-const FROM = Number(Deno.env.get("FROM") || 1);
-const SEEDS = Number(Deno.env.get("SEEDS") || 1);
 /** Maximum number of seeds that may miss a planted fault. */
 const MISSES = 10;
 const PARTS = { KeyedObject, internalObjects, AdminClient };
@@ -141,10 +140,8 @@ const FAULTS: Readonly<Record<string, Fault>> = {
 };
 
 for (const storage of ["disks", "database"] as const) {
-  Deno.test(`searches on ${storage} agree with the model`, async () => {
-    for (let seed = FROM; seed < FROM + SEEDS; seed++) {
-      await runLabels(PARTS, seed, { storage });
-    }
+  testSeeds(`searches on ${storage} agree with the model`, 1, async (seed) => {
+    await runLabels(PARTS, seed, { storage });
   });
 }
 

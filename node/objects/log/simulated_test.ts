@@ -1,21 +1,22 @@
 /** The simulation of logs, and a planted fault for each rule in `README.md` that it must find. `SEEDS=1000` runs many seeds. */
 import { assert, assertEquals, assertMatch } from "@std/assert";
+import { testSeeds } from "../../../tests/harness/seeds.ts";
 import type { Mutation } from "../../coordination/tests/_mutant.ts";
 import { simulate } from "./_simulation.ts";
 import { PARTS, partsWith } from "./_world.ts";
 
-const FROM = Number(Deno.env.get("FROM") || 1);
-const SEEDS = Number(Deno.env.get("SEEDS") || 4);
 /** Maximum number of seeds that may miss a planted fault. */
 const MISSES = 30;
 
-Deno.test("followers get one history of each log, and deleted entries leave the storage", async () => {
-  for (let seed = FROM; seed < FROM + SEEDS; seed++) {
+testSeeds(
+  "followers get one history of each log, and deleted entries leave the storage",
+  4,
+  async (seed) => {
     const { problems, read } = await simulate(PARTS, seed);
     assertEquals(problems, [], `seed ${seed}`);
     assert(read >= 30, `seed ${seed} reads only ${read} entries`);
-  }
-});
+  },
+);
 
 /** Each has the problem that it causes, and a seed that is known to find it. */
 const FAULTS: Readonly<

@@ -1,5 +1,6 @@
 /** Objects that call each other while their nodes crash, pause and are cut off. `SEEDS=1000` runs many seeds. */
 import { assert, assertEquals } from "@std/assert";
+import { testSeeds } from "../../../tests/harness/seeds.ts";
 import type { Scope } from "../../behaviours/scope.ts";
 import { memoryRegisters } from "../../coordination/memory.ts";
 import {
@@ -11,9 +12,6 @@ import * as keyedObject from "../api/keyed_object.ts";
 import * as definedRules from "../built_in/defined_rules.ts";
 import * as objects from "../objects.ts";
 import type { ObjectsOptions } from "../api/types.ts";
-
-const FROM = Number(Deno.env.get("FROM") ?? 1);
-const SEEDS = Number(Deno.env.get("SEEDS") ?? 2);
 
 const PARTS = { ...keyedObject, ...definedRules, ...objects };
 type Parts = typeof PARTS;
@@ -146,11 +144,13 @@ async function failureOf(parts: Parts, seed: number): Promise<string | null> {
   return report.failure && `${report}`;
 }
 
-Deno.test("durable calls take effect once and in order, and no call leaves before its commit, whatever fails", async () => {
-  for (let seed = FROM; seed < FROM + SEEDS; seed++) {
+testSeeds(
+  "durable calls take effect once and in order, and no call leaves before its commit, whatever fails",
+  2,
+  async (seed) => {
     assertEquals(await failureOf(PARTS, seed), null);
-  }
-});
+  },
+);
 
 /** Each fault has a seed that finds it. */
 const FAULTS: Readonly<Record<string, Mutation & { seed: number }>> = {

@@ -1,5 +1,6 @@
 /** Objects that publish while their nodes crash, pause and are cut off. `SEEDS=1000` runs many seeds. */
 import { assert, assertEquals } from "@std/assert";
+import { testSeeds } from "../../../tests/harness/seeds.ts";
 import { memoryRegisters } from "../../coordination/memory.ts";
 import {
   importMutant,
@@ -12,9 +13,6 @@ import * as objects from "../objects.ts";
 import type { ObjectsOptions } from "../api/types.ts";
 import * as inbox from "./inbox.ts";
 import * as targets from "./targets.ts";
-
-const FROM = Number(Deno.env.get("FROM") ?? 1);
-const SEEDS = Number(Deno.env.get("SEEDS") ?? 2);
 
 const PARTS = { ...keyedObject, ...objects, ...inbox, ...targets };
 type Parts = typeof PARTS;
@@ -148,11 +146,13 @@ async function failureOf(parts: Parts, seed: number): Promise<string | null> {
   return report.failure && `${report}`;
 }
 
-Deno.test("a target gets what objects publish once and in order, whatever fails", async () => {
-  for (let seed = FROM; seed < FROM + SEEDS; seed++) {
+testSeeds(
+  "a target gets what objects publish once and in order, whatever fails",
+  2,
+  async (seed) => {
     assertEquals(await failureOf(PARTS, seed), null);
-  }
-});
+  },
+);
 
 /** Each fault has a seed that finds it. */
 const FAULTS: Readonly<Record<string, Mutation & { seed: number }>> = {

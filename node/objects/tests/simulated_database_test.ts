@@ -1,34 +1,33 @@
 /** The simulation of objects on a storage that all nodes share. `SEEDS=1000` runs many seeds. */
 import { assert } from "@std/assert";
+import { testSeeds } from "../../../tests/harness/seeds.ts";
 import { importMutant } from "../../coordination/tests/_mutant.ts";
 import { KeyedObject } from "../api/keyed_object.ts";
 import { internalObjects } from "../objects.ts";
 import { type ObjectParts, runObjects } from "./_simulation.ts";
 
-const FROM = Number(Deno.env.get("FROM") || 1);
-const SEEDS = Number(Deno.env.get("SEEDS") || 4);
 /** Maximum number of seeds that may miss a planted fault. */
 const MISSES = 30;
 
 const PARTS = { KeyedObject, internalObjects, database: "fenced" } as const;
 
-Deno.test("objects() on a database has one order of the reads, writes and events of a key", async () => {
-  for (let seed = FROM; seed < FROM + SEEDS; seed++) {
+testSeeds(
+  "objects() on a database has one order of the reads, writes and events of a key",
+  4,
+  async (seed) => {
     const report = await runObjects(PARTS, seed);
     assert(report.failure === null, `${report}`);
     assert(
       report.acknowledged >= 10,
       `seed ${seed} acknowledges only ${report.acknowledged} writes`,
     );
-  }
-});
+  },
+);
 
-Deno.test("so it has if commits are slow", async () => {
-  for (let seed = FROM; seed < FROM + SEEDS; seed++) {
-    const report = await runObjects({ ...PARTS, database: "slow" }, seed);
-    assert(report.failure === null, `${report}`);
-    assert(report.acknowledged > 0, `seed ${seed} acknowledges no write`);
-  }
+testSeeds("so it has if commits are slow", 4, async (seed) => {
+  const report = await runObjects({ ...PARTS, database: "slow" }, seed);
+  assert(report.failure === null, `${report}`);
+  assert(report.acknowledged > 0, `seed ${seed} acknowledges no write`);
 });
 
 /** Runs seeds from one that is known to find the fault. */

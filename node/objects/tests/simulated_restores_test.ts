@@ -1,19 +1,19 @@
 /** Backups, restores and new disks in random order. The test runs a few seeds; `SEEDS=200` runs many. */
 import { assert, assertRejects } from "@std/assert";
+import { testSeeds } from "../../../tests/harness/seeds.ts";
 import { importMutant } from "../../coordination/tests/_mutant.ts";
 import { KeyedObject } from "../api/keyed_object.ts";
 import { hasParts } from "./_simulation.ts";
 import { internalObjects } from "../objects.ts";
 import { runRestores } from "./_simulation_restores.ts";
 
-const FROM = Number(Deno.env.get("FROM") || 1);
-const SEEDS = Number(Deno.env.get("SEEDS") || 3);
-
-Deno.test("objects() starts from any mix of backups, loses no later write, and never repeats a token", async () => {
-  for (let seed = FROM; seed < FROM + SEEDS; seed++) {
+testSeeds(
+  "objects() starts from any mix of backups, loses no later write, and never repeats a token",
+  3,
+  async (seed) => {
     await runRestores(seed, { internalObjects, KeyedObject });
-  }
-});
+  },
+);
 
 Deno.test("the simulation finds epochs that continue from a backup", async () => {
   const parts = await importMutant(

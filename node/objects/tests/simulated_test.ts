@@ -1,5 +1,6 @@
 /** Objects in virtual time, with faults. The test runs a few seeds; `SEEDS=1000` runs many. */
 import { assert } from "@std/assert";
+import { testSeeds } from "../../../tests/harness/seeds.ts";
 import {
   importMutant,
   type Mutation,
@@ -10,9 +11,6 @@ import { DEFINED } from "../built_in/defined_rules.ts";
 import { READ_ONLY } from "../client/reads.ts";
 import { internalObjects } from "../objects.ts";
 
-/** The first seed, and the number of seeds. */
-const FROM = Number(Deno.env.get("FROM") || 1);
-const SEEDS = Number(Deno.env.get("SEEDS") || 4);
 /** Number of writes that each seed acknowledges at least. */
 const ACKNOWLEDGED = 10;
 /** Maximum number of seeds that may miss a planted fault. */
@@ -101,8 +99,10 @@ const DEFINED_FAULTS: typeof FAULTS = {
   },
 };
 
-Deno.test("objects() has one order of the reads, writes and events of a key, whatever fails", async () => {
-  for (let seed = FROM; seed < FROM + SEEDS; seed++) {
+testSeeds(
+  "objects() has one order of the reads, writes and events of a key, whatever fails",
+  4,
+  async (seed) => {
     // Other choices depend on the seed modulo 2, 4 and 5.
     const rules = seed % 7 >= 3 && { DEFINED, READ_ONLY };
     const report = await runObjects(
@@ -114,8 +114,8 @@ Deno.test("objects() has one order of the reads, writes and events of a key, wha
       report.acknowledged >= ACKNOWLEDGED,
       `seed ${seed} acknowledges only ${report.acknowledged} writes`,
     );
-  }
-});
+  },
+);
 
 for (
   const [name, { seed: first, ...fault }] of Object.entries({

@@ -1,6 +1,7 @@
 /** The value of a counter after any changes of its entries. */
 import { assert, assertEquals } from "@std/assert";
 import { seededRandom } from "@devts/routing/testing";
+import { testSeeds } from "../../../tests/harness/seeds.ts";
 import {
   CounterSum,
   CounterValue,
@@ -9,8 +10,10 @@ import {
   ledgerOf,
 } from "./counter_value.ts";
 
-Deno.test("CounterSum agrees with CounterValue after each change", () => {
-  for (let seed = 1; seed <= 300; seed++) {
+testSeeds(
+  "CounterSum agrees with CounterValue after each change",
+  300,
+  (seed) => {
     const random = seededRandom(seed);
     const below = (end: number): number => Math.floor(random() * end);
     const runs = ["a@1", "a@2", "a@3", "b@1", "b@2", "c@1"];
@@ -36,8 +39,8 @@ Deno.test("CounterSum agrees with CounterValue after each change", () => {
       const expected = new CounterValue(live).total;
       assertEquals(sum.total, expected, `seed ${seed}, change ${change}`);
     }
-  }
-});
+  },
+);
 
 Deno.test("CounterSum follows additions without the counts of nodes that have left", () => {
   const departed = Array.from(

@@ -1,4 +1,5 @@
 import { assertEquals } from "@std/assert";
+import { testSeeds } from "../../../tests/harness/seeds.ts";
 import { KeyOrder } from "./key_order.ts";
 
 /** Returns numbers that look random but are the same each time. */
@@ -7,8 +8,10 @@ function random(seed: number): () => number {
   return () => (state = (state * 48_271) % 2_147_483_647) / 2_147_483_647;
 }
 
-Deno.test("KeyOrder agrees with a sorted array after random changes", () => {
-  for (let seed = 1; seed <= 5; seed++) {
+testSeeds(
+  "KeyOrder agrees with a sorted array after random changes",
+  5,
+  (seed) => {
     const next = random(seed);
     const key = (): string => Math.floor(next() * 4_000).toString(20);
     const model = new Set(Array.from({ length: 1_500 }, key));
@@ -36,8 +39,8 @@ Deno.test("KeyOrder agrees with a sorted array after random changes", () => {
     assertEquals([...order.withPrefix("")], []);
     order.add("b");
     assertEquals([...order.withPrefix("")], ["b"]);
-  }
-});
+  },
+);
 
 Deno.test("KeyOrder continues an iteration during which keys are added and removed", () => {
   const keys = Array.from({ length: 2_000 }, (_, i) => `k${i + 1_000}`);

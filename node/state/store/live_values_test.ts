@@ -1,5 +1,6 @@
 import { assertEquals } from "@std/assert";
 import fc from "fast-check";
+import { testSeeds } from "../../../tests/harness/seeds.ts";
 import { LiveValues } from "./live_values.ts";
 import { SlotTable } from "./slot_table.ts";
 
@@ -57,34 +58,41 @@ class Pair {
   }
 }
 
-Deno.test("LiveValues has the entries and the order of a Map, also while iterations run", () => {
-  const key = fc.integer({ min: 0, max: 60 }).map(String);
-  const step = fc.oneof(
-    { weight: 8, arbitrary: fc.tuple(fc.constant("set"), key, fc.nat(9)) },
-    { weight: 4, arbitrary: fc.tuple(fc.constant("delete"), key, fc.nat(1)) },
-    { weight: 1, arbitrary: fc.tuple(fc.constant("iterate"), key, fc.nat(1)) },
-    { weight: 3, arbitrary: fc.tuple(fc.constant("next"), key, fc.nat(9)) },
-  );
-  fc.assert(
-    fc.property(
-      fc.array(step, { maxLength: 200, size: "max" }),
-      fc.integer({ min: 0, max: 40 }),
-      (steps, maxFew) => {
-        const pair = new Pair(maxFew);
-        for (const [call, key, number] of steps) {
-          if (call === "set") pair.set(key, number);
-          else if (call === "delete") pair.delete(key, number > 0);
-          else if (call === "iterate") pair.iterate();
-          else pair.next(number);
-          assertEquals(pair.values.size, pair.expected.size);
-          assertEquals(pair.values.get(key), pair.expected.get(key));
-          assertEquals(pair.values.has(key), pair.expected.has(key));
-        }
-        pair.next(100);
-        assertEquals([...pair.values.keys()], [...pair.expected.keys()]);
-        assertEquals([...pair.values.values()], [...pair.expected.values()]);
+testSeeds(
+  "LiveValues has the entries and the order of a Map, also while iterations run",
+  1,
+  (seed) => {
+    const key = fc.integer({ min: 0, max: 60 }).map(String);
+    const step = fc.oneof(
+      { weight: 8, arbitrary: fc.tuple(fc.constant("set"), key, fc.nat(9)) },
+      { weight: 4, arbitrary: fc.tuple(fc.constant("delete"), key, fc.nat(1)) },
+      {
+        weight: 1,
+        arbitrary: fc.tuple(fc.constant("iterate"), key, fc.nat(1)),
       },
-    ),
-    { numRuns: 50 },
-  );
-});
+      { weight: 3, arbitrary: fc.tuple(fc.constant("next"), key, fc.nat(9)) },
+    );
+    fc.assert(
+      fc.property(
+        fc.array(step, { maxLength: 200, size: "max" }),
+        fc.integer({ min: 0, max: 40 }),
+        (steps, maxFew) => {
+          const pair = new Pair(maxFew);
+          for (const [call, key, number] of steps) {
+            if (call === "set") pair.set(key, number);
+            else if (call === "delete") pair.delete(key, number > 0);
+            else if (call === "iterate") pair.iterate();
+            else pair.next(number);
+            assertEquals(pair.values.size, pair.expected.size);
+            assertEquals(pair.values.get(key), pair.expected.get(key));
+            assertEquals(pair.values.has(key), pair.expected.has(key));
+          }
+          pair.next(100);
+          assertEquals([...pair.values.keys()], [...pair.expected.keys()]);
+          assertEquals([...pair.values.values()], [...pair.expected.values()]);
+        },
+      ),
+      { seed, numRuns: 50 },
+    );
+  },
+);

@@ -1,32 +1,45 @@
 import { assert, assertEquals } from "@std/assert";
 import { seededRandom } from "@devts/routing/testing";
 import fc from "fast-check";
+import { testSeeds } from "../../../tests/harness/seeds.ts";
 import { SeqIndex } from "./seq_index.ts";
 
-Deno.test("SeqIndex.after() finds the first higher number, in any order of additions", () => {
-  const number = fc.oneof(
-    fc.nat(50),
-    fc.nat(2 ** 20),
-    fc.integer({ min: 2 ** 44, max: 2 ** 48 }),
-  );
-  fc.assert(
-    fc.property(fc.array(number, { maxLength: 400 }), number, (numbers, at) => {
-      const log = new SeqIndex();
-      numbers.forEach((one, slot) => log.add(one, slot));
-      const found: [number, number][] = [];
-      for (let i = log.after(-1); i < log.length; i++) {
-        found.push([log.number(i), log.slot(i)]);
-      }
-      const sorted = numbers.map((one, slot): [number, number] => [one, slot])
-        .sort(([a, i], [b, j]) => a - b || i - j);
-      assertEquals(found, sorted);
-      assertEquals(
-        log.after(at),
-        numbers.filter((one) => one <= at).length,
-      );
-    }),
-  );
-});
+testSeeds(
+  "SeqIndex.after() finds the first higher number, in any order of additions",
+  1,
+  (seed) => {
+    const number = fc.oneof(
+      fc.nat(50),
+      fc.nat(2 ** 20),
+      fc.integer({ min: 2 ** 44, max: 2 ** 48 }),
+    );
+    fc.assert(
+      fc.property(
+        fc.array(number, { maxLength: 400 }),
+        number,
+        (numbers, at) => {
+          const log = new SeqIndex();
+          numbers.forEach((one, slot) => log.add(one, slot));
+          const found: [number, number][] = [];
+          for (let i = log.after(-1); i < log.length; i++) {
+            found.push([log.number(i), log.slot(i)]);
+          }
+          const sorted = numbers.map((
+            one,
+            slot,
+          ): [number, number] => [one, slot])
+            .sort(([a, i], [b, j]) => a - b || i - j);
+          assertEquals(found, sorted);
+          assertEquals(
+            log.after(at),
+            numbers.filter((one) => one <= at).length,
+          );
+        },
+      ),
+      { seed },
+    );
+  },
+);
 
 Deno.test("SeqIndex.sweep() and shift() keep the order", () => {
   const log = new SeqIndex();

@@ -1,41 +1,47 @@
 import { assert, assertEquals } from "@std/assert";
 import fc from "fast-check";
+import { testSeeds } from "../../../tests/harness/seeds.ts";
 import { SlotTable } from "./slot_table.ts";
 
-Deno.test("SlotTable.find() finds added keys until they are removed", () => {
-  const step = fc.record({
-    key: fc.integer({ min: 0, max: 60 }).map((n) => `key ${n}`),
-    adds: fc.boolean(),
-  });
-  fc.assert(
-    fc.property(
-      fc.array(step, { maxLength: 300 }),
-      fc.double({ min: 0, max: 1, maxExcluded: true, noNaN: true }),
-      (steps, secret) => {
-        const table = new SlotTable(secret);
-        const keys: (string | undefined)[] = [];
-        const slots = new Map<string, number>();
-        for (const { key, adds } of steps) {
-          const hash = table.hash(key);
-          const slot = table.find(hash, key, keys);
-          assertEquals(slot, slots.get(key) ?? -1);
-          if (slot < 0 && adds) {
-            slots.set(key, keys.length);
-            table.add(hash, keys.length);
-            keys.push(key);
-          } else if (slot >= 0 && !adds) {
-            table.remove(hash, slot);
-            slots.delete(key);
-            keys[slot] = undefined;
+testSeeds(
+  "SlotTable.find() finds added keys until they are removed",
+  1,
+  (seed) => {
+    const step = fc.record({
+      key: fc.integer({ min: 0, max: 60 }).map((n) => `key ${n}`),
+      adds: fc.boolean(),
+    });
+    fc.assert(
+      fc.property(
+        fc.array(step, { maxLength: 300 }),
+        fc.double({ min: 0, max: 1, maxExcluded: true, noNaN: true }),
+        (steps, secret) => {
+          const table = new SlotTable(secret);
+          const keys: (string | undefined)[] = [];
+          const slots = new Map<string, number>();
+          for (const { key, adds } of steps) {
+            const hash = table.hash(key);
+            const slot = table.find(hash, key, keys);
+            assertEquals(slot, slots.get(key) ?? -1);
+            if (slot < 0 && adds) {
+              slots.set(key, keys.length);
+              table.add(hash, keys.length);
+              keys.push(key);
+            } else if (slot >= 0 && !adds) {
+              table.remove(hash, slot);
+              slots.delete(key);
+              keys[slot] = undefined;
+            }
           }
-        }
-        for (const [key, slot] of slots) {
-          assertEquals(table.find(table.hash(key), key, keys), slot);
-        }
-      },
-    ),
-  );
-});
+          for (const [key, slot] of slots) {
+            assertEquals(table.find(table.hash(key), key, keys), slot);
+          }
+        },
+      ),
+      { seed },
+    );
+  },
+);
 
 Deno.test("SlotTable.hash() depends on the secret", () => {
   const tables = [0, 0.25, 0.5, 0.999].map((secret) => new SlotTable(secret));

@@ -2,6 +2,7 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { nextIncarnation } from "@devts/routing";
 import { seededRandom } from "@devts/routing/testing";
+import { testSeeds } from "../../../tests/harness/seeds.ts";
 import { pass, passFor, START } from "../../tests/_support.ts";
 import { virtualWorld, type World } from "../../tests/_world.ts";
 import type { Node } from "../../node.ts";
@@ -10,8 +11,6 @@ import { Shares } from "../counter/shares.ts";
 import { type BoundedCounters, boundedCounters } from "../bounded_counter.ts";
 import { WriteError } from "../errors.ts";
 
-const SEEDS = Number(Deno.env.get("SEEDS") ?? 8);
-const FROM = Number(Deno.env.get("FROM") ?? 1);
 const LIMIT = 100;
 const KEY = "concert";
 
@@ -261,12 +260,14 @@ function plantFault(): Disposable {
   };
 }
 
-Deno.test("boundedCounters() never sell more than there is, with random lists", async () => {
-  for (let seed = FROM; seed < FROM + SEEDS; seed++) {
+testSeeds(
+  "boundedCounters() never sell more than there is, with random lists",
+  8,
+  async (seed) => {
     const sold = await simulate(seed);
-    assert(sold <= LIMIT, `${sold} are sold: SEEDS=1 FROM=${seed}`);
-  }
-});
+    assert(sold <= LIMIT, `${sold} are sold`);
+  },
+);
 
 Deno.test("the simulation with random lists finds servers that divide the limit again", async () => {
   using _fault = plantFault();

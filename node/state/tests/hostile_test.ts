@@ -2,6 +2,7 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import fc from "fast-check";
 import { msgpackr } from "@devts/protocol/msgpackr";
+import { testSeeds } from "../../../tests/harness/seeds.ts";
 import { Reader, ValueCodec, Writer } from "../../wire/bytes.ts";
 import {
   EMPTY,
@@ -138,34 +139,40 @@ Deno.test("Store refuses messages of another version", () => {
   );
 });
 
-Deno.test("Store throws only documented errors for mutated messages, and merges all or nothing", () => {
-  const spans = [{ id: "b@1", from: 0, to: 4 }];
-  const sample = message({ spans }, [{ seq: 1 }, { seq: 2 }, { seq: 4 }]);
-  const change = fc.record({
-    at: fc.nat(sample.length - 1),
-    to: fc.integer({ min: 0, max: 255 }),
-  });
-  fc.assert(
-    fc.property(
-      fc.array(change, { minLength: 1, maxLength: 4 }),
-      fc.nat(sample.length),
-      (changes, length) => {
-        const bytes = sample.slice(0, length);
-        for (const { at, to } of changes) if (at < length) bytes[at] = to;
-        for (const read of MESSAGES) {
-          const victim = store("a@1");
-          try {
-            read(victim, bytes);
-          } catch (error) {
-            assert(error instanceof SyntaxError || error instanceof DriftError);
-            assertUntouched(victim);
+testSeeds(
+  "Store throws only documented errors for mutated messages, and merges all or nothing",
+  1,
+  (seed) => {
+    const spans = [{ id: "b@1", from: 0, to: 4 }];
+    const sample = message({ spans }, [{ seq: 1 }, { seq: 2 }, { seq: 4 }]);
+    const change = fc.record({
+      at: fc.nat(sample.length - 1),
+      to: fc.integer({ min: 0, max: 255 }),
+    });
+    fc.assert(
+      fc.property(
+        fc.array(change, { minLength: 1, maxLength: 4 }),
+        fc.nat(sample.length),
+        (changes, length) => {
+          const bytes = sample.slice(0, length);
+          for (const { at, to } of changes) if (at < length) bytes[at] = to;
+          for (const read of MESSAGES) {
+            const victim = store("a@1");
+            try {
+              read(victim, bytes);
+            } catch (error) {
+              assert(
+                error instanceof SyntaxError || error instanceof DriftError,
+              );
+              assertUntouched(victim);
+            }
           }
-        }
-      },
-    ),
-    { numRuns: 2_000 },
-  );
-});
+        },
+      ),
+      { seed, numRuns: 2_000 },
+    );
+  },
+);
 
 /** Every way in which a store reads a message. */
 const MESSAGES: readonly ((victim: Store, bytes: Uint8Array) => void)[] = [

@@ -1,9 +1,7 @@
-/**
- * Random writes on three nodes whose messages are lost, duplicated and reordered. Run other
- * cases with `deno test node/state/tests/laws_test.ts -- --cases=100000 --seed=2`.
- */
+/** Random writes on three nodes whose messages are lost, duplicated and reordered. */
 import { assert, assertEquals } from "@std/assert";
 import fc from "fast-check";
+import { testSeeds } from "../../../tests/harness/seeds.ts";
 import type { Behaviour } from "../../behaviours/scope.ts";
 import { Entries, type Write } from "../store/entries.ts";
 import { Mesh } from "./_mesh.ts";
@@ -16,7 +14,7 @@ import { multiRegister, register } from "../register.ts";
 import { set } from "../set.ts";
 import type { ReplicatedState } from "../types.ts";
 
-const CASES = { numRuns: given("cases") ?? 100, seed: given("seed") ?? 1 };
+const CASES = 100;
 const IDS = ["a", "b", "c"];
 
 /** A write with the timestamp that decides which one wins. */
@@ -49,13 +47,17 @@ const step = fc.record({
 });
 
 function law<S extends ReplicatedState>(name: string, kind: Kind<S>): void {
-  Deno.test(`${name} converges although messages are lost, duplicated and reordered`, async () => {
-    const steps = fc.array(step, { maxLength: 40 });
-    await fc.assert(
-      fc.asyncProperty(steps, (plan) => run(kind, plan)),
-      CASES,
-    );
-  });
+  testSeeds(
+    `${name} converges although messages are lost, duplicated and reordered`,
+    1,
+    async (seed) => {
+      const steps = fc.array(step, { maxLength: 40 });
+      await fc.assert(
+        fc.asyncProperty(steps, (plan) => run(kind, plan)),
+        { seed, numRuns: CASES },
+      );
+    },
+  );
 }
 
 async function run<S extends ReplicatedState>(
@@ -252,35 +254,39 @@ law("set()", {
   },
 });
 
-Deno.test("Entries.merge() is associative, commutative and idempotent", () => {
-  const write = fc.record({
-    key: fc.integer({ min: 0, max: 3 }),
-    replica: fc.integer({ min: 0, max: 2 }),
-    seq: fc.integer({ min: 1, max: 6 }),
-    isDelete: fc.boolean(),
-  });
-  const orders = fc.array(write, { maxLength: 12 }).chain((writes) =>
-    fc.tuple(
-      fc.constant(writes),
-      fc.shuffledSubarray([...writes, ...writes], {
-        minLength: 2 * writes.length,
+testSeeds(
+  "Entries.merge() is associative, commutative and idempotent",
+  1,
+  (seed) => {
+    const write = fc.record({
+      key: fc.integer({ min: 0, max: 3 }),
+      replica: fc.integer({ min: 0, max: 2 }),
+      seq: fc.integer({ min: 1, max: 6 }),
+      isDelete: fc.boolean(),
+    });
+    const orders = fc.array(write, { maxLength: 12 }).chain((writes) =>
+      fc.tuple(
+        fc.constant(writes),
+        fc.shuffledSubarray([...writes, ...writes], {
+          minLength: 2 * writes.length,
+        }),
+      )
+    );
+    fc.assert(
+      fc.property(orders, ([one, other]) => {
+        const [a, b] = [merged(one), merged(other)];
+        assertEquals(a.digest(), b.digest());
+        assertEquals(
+          new Map([...a.live].sort()),
+          new Map([...b.live].sort()),
+        );
+        assertEquals(a.merkle().digest(0, 0), b.merkle().digest(0, 0));
+        assertEquals(a.tombstones, b.tombstones);
       }),
-    )
-  );
-  fc.assert(
-    fc.property(orders, ([one, other]) => {
-      const [a, b] = [merged(one), merged(other)];
-      assertEquals(a.digest(), b.digest());
-      assertEquals(
-        new Map([...a.live].sort()),
-        new Map([...b.live].sort()),
-      );
-      assertEquals(a.merkle().digest(0, 0), b.merkle().digest(0, 0));
-      assertEquals(a.tombstones, b.tombstones);
-    }),
-    CASES,
-  );
-});
+      { seed, numRuns: CASES },
+    );
+  },
+);
 
 /** Merges writes. Those with equal replicas and sequence numbers are equal. */
 function merged(
@@ -307,10 +313,4 @@ function merged(
     entries.merge(write);
   }
   return entries;
-}
-
-/** Returns the number of an argument `--name=number`, if it is given. */
-function given(name: string): number | undefined {
-  const text = Deno.args.find((arg) => arg.startsWith(`--${name}=`));
-  return text === undefined ? undefined : Number(text.slice(name.length + 3));
 }

@@ -1,9 +1,7 @@
-/**
- * Counters on three nodes that restart again and again, in random orders. Run more cases
- * with `deno test node/state/tests/restarts_test.ts -- --cases=10000`.
- */
+/** Counters on three nodes that restart again and again, in random orders. */
 import { assert, assertEquals } from "@std/assert";
 import fc from "fast-check";
+import { testSeeds } from "../../../tests/harness/seeds.ts";
 import type { Behaviour } from "../../behaviours/scope.ts";
 import { Mesh } from "./_mesh.ts";
 import { Replicated } from "../replicated.ts";
@@ -11,9 +9,7 @@ import { upDownCounter } from "../counter.ts";
 import { counters } from "../counters.ts";
 import type { ReplicatedState } from "../types.ts";
 
-const CASES = Number(
-  Deno.args.find((arg) => arg.startsWith("--cases="))?.slice(8) ?? 20,
-);
+const CASES = 20;
 const IDS = ["a", "b", "c"];
 /** Time after which ended runs are merged into the present one, in ms. */
 const MERGED_AFTER = 400_000;
@@ -38,11 +34,17 @@ const KINDS: Readonly<Record<string, Behaviour<Counted>>> = {
 };
 
 for (const [kind, make] of Object.entries(KINDS)) {
-  Deno.test(`${kind} counts each addition once while nodes restart`, () =>
-    countsOnce(make));
+  testSeeds(
+    `${kind} counts each addition once while nodes restart`,
+    1,
+    (seed) => countsOnce(make, seed),
+  );
 }
 
-async function countsOnce(make: Behaviour<Counted>): Promise<void> {
+async function countsOnce(
+  make: Behaviour<Counted>,
+  seed: number,
+): Promise<void> {
   const step = fc.record({
     do: fc.integer({ min: 0, max: 17 }),
     node: fc.integer({ min: 0, max: 2 }),
@@ -53,7 +55,7 @@ async function countsOnce(make: Behaviour<Counted>): Promise<void> {
       fc.array(step, { maxLength: 40 }),
       (plan) => runSteps(plan, make),
     ),
-    { numRuns: CASES },
+    { seed, numRuns: CASES },
   );
 }
 

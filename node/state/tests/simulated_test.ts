@@ -3,6 +3,7 @@
  * wrong clocks. `SEEDS=1000` runs more seeds.
  */
 import { assert, assertEquals } from "@std/assert";
+import { testSeeds } from "../../../tests/harness/seeds.ts";
 import {
   checkHistory,
   readYourWrites,
@@ -17,17 +18,15 @@ import { WriteError } from "../errors.ts";
 import { log, type ReplicatedLog } from "../log.ts";
 import { map, type ReplicatedMap } from "../map.ts";
 
-const SEEDS = Number(Deno.env.get("SEEDS") ?? 5);
-
 /** Registers a test that runs a scenario with random faults, of all kinds by default. */
 function simulated<S>(
   name: string,
   scenario: StoreScenario<S>,
   options: SimulateOptions = {},
 ): void {
-  Deno.test(name, async () => {
+  testSeeds(name, 5, async (seed) => {
     const report = await simulateStore(
-      { seeds: SEEDS, settle: 90_000, ...options },
+      { seed, settle: 90_000, ...options },
       scenario,
     );
     assertEquals(report.failure, null, `${report}`);

@@ -2,6 +2,7 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { nextIncarnation } from "@devts/routing";
 import { seededRandom } from "@devts/routing/testing";
+import { testSeeds } from "../../../tests/harness/seeds.ts";
 import { pass, passFor, passUntil, START } from "../../tests/_support.ts";
 import { virtualWorld, type World } from "../../tests/_world.ts";
 import type { Behaviour } from "../../behaviours/scope.ts";
@@ -293,10 +294,11 @@ async function checkRandomRun(seed: number): Promise<void> {
   assertEquals(kept.hash(), b.hash());
 }
 
-Deno.test("acknowledged writes survive random failures of the storage, and rejected ones are never visible", async () => {
-  const runs = Number(Deno.env.get("SEEDS") ?? 30);
-  for (let seed = 1; seed <= runs; seed++) await checkRandomRun(seed);
-});
+testSeeds(
+  "acknowledged writes survive random failures of the storage, and rejected ones are never visible",
+  30,
+  checkRandomRun,
+);
 
 Deno.test("writes of a watcher reach the other nodes while later writes wait for the storage", async () => {
   await using world = virtualWorld();

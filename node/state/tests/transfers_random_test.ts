@@ -1,20 +1,19 @@
 /**
  * Stores that write, delete, fetch from each other, restart and collect tombstones, in random
  * orders. In the end all hold the last write of each key, and no deleted key is back. Each key
- * is written by one store. Run more cases with
- * `deno test node/state/tests/transfers_random_test.ts -- --cases=10000`.
+ * is written by one store.
  */
 import { assert, assertEquals } from "@std/assert";
 import fc from "fast-check";
 import { msgpackr } from "@devts/protocol/msgpackr";
+import { ARE_USUAL_SEEDS, testSeeds } from "../../../tests/harness/seeds.ts";
 import { Reader } from "../../wire/bytes.ts";
 import { type Page, readHead, readPage } from "../wire/state_messages.ts";
 import { Store } from "../store/store.ts";
 import { AntiEntropy } from "../replication/anti_entropy.ts";
 import type { Question } from "../replication/channel.ts";
 
-const ASKED = Deno.args.find((arg) => arg.startsWith("--cases="))?.slice(8);
-const CASES = Number(ASKED ?? 40);
+const CASES = 40;
 const IDS = ["a", "b", "c"] as const;
 /** Number of entries at the start. It is too high for a pull. */
 const FIRST = 400;
@@ -217,50 +216,57 @@ function answer(
   }
 }
 
-Deno.test("AntiEntropy makes stores equal after lost answers, restarts and collected tombstones", async () => {
-  const step = fc.record({
-    do: fc.constantFrom(
-      "write",
-      "delete",
-      "fetch",
-      "fetch",
-      "restart",
-      "collect",
-    ),
-    one: fc.constantFrom(...IDS),
-    other: fc.constantFrom(...IDS),
-    many: fc.nat(40),
-  });
-  let interrupted = 0;
-  await fc.assert(
-    fc.asyncProperty(
-      fc.array(step, { minLength: 10, maxLength: 60 }),
-      async (steps) => {
-        const stores = new Stores();
-        // A node fetches from the others before it sends writes to them.
-        await stores.fetch("a", "b", Infinity);
-        for (const { do: what, one, other, many } of steps) {
-          if (what === "write" || what === "delete") {
-            for (let i = 0; i < 20; i++) {
-              const key = many * 10 + i;
-              if (what === "write") stores.write(one, `${one} ${key}`, key + i);
-              else stores.remove(one, `${other} ${key}`);
-            }
-            // The others get these writes now, or the message is lost.
-            stores.send(one, IDS.filter((id) => id !== one && many % 3 !== 0));
-          } else if (what === "restart") stores.restart(one);
-          else if (what === "collect") stores.collect(one);
-          else if (one !== other) await stores.fetch(one, other, many);
-        }
-        await stores.assertSame();
-        interrupted += stores.interrupted;
-      },
-    ),
-    // The cases are always the same, unless their number is given.
-    { numRuns: CASES, ...ASKED === undefined && { seed: 1 } },
-  );
-  assert(interrupted > CASES / 10, `${interrupted}`);
-});
+testSeeds(
+  "AntiEntropy makes stores equal after lost answers, restarts and collected tombstones",
+  1,
+  async (seed) => {
+    const step = fc.record({
+      do: fc.constantFrom(
+        "write",
+        "delete",
+        "fetch",
+        "fetch",
+        "restart",
+        "collect",
+      ),
+      one: fc.constantFrom(...IDS),
+      other: fc.constantFrom(...IDS),
+      many: fc.nat(40),
+    });
+    let interrupted = 0;
+    await fc.assert(
+      fc.asyncProperty(
+        fc.array(step, { minLength: 10, maxLength: 60 }),
+        async (steps) => {
+          const stores = new Stores();
+          // A node fetches from the others before it sends writes to them.
+          await stores.fetch("a", "b", Infinity);
+          for (const { do: what, one, other, many } of steps) {
+            if (what === "write" || what === "delete") {
+              for (let i = 0; i < 20; i++) {
+                const key = many * 10 + i;
+                if (what === "write") {
+                  stores.write(one, `${one} ${key}`, key + i);
+                } else stores.remove(one, `${other} ${key}`);
+              }
+              // The others get these writes now, or the message is lost.
+              stores.send(
+                one,
+                IDS.filter((id) => id !== one && many % 3 !== 0),
+              );
+            } else if (what === "restart") stores.restart(one);
+            else if (what === "collect") stores.collect(one);
+            else if (one !== other) await stores.fetch(one, other, many);
+          }
+          await stores.assertSame();
+          interrupted += stores.interrupted;
+        },
+      ),
+      { seed, numRuns: CASES },
+    );
+    if (ARE_USUAL_SEEDS) assert(interrupted > CASES / 10, `${interrupted}`);
+  },
+);
 
 Deno.test("AntiEntropy brings no deleted key back through a node that never got the tombstone", async () => {
   for (const wasThere of [false, true]) {
