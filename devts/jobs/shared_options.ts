@@ -34,10 +34,7 @@ export function describeDifferences(
 ): string | null {
   const differences = Object.entries(sharedOptions("", rules).values).flatMap(
     ([name, own]) => {
-      // Delete in 0.8.0: an owner of 0.6.0 does not name `fair`.
-      const other = String(
-        owner.values[name] ?? (name === "fair" ? false : own),
-      );
+      const other = String(owner.values[name] ?? own);
       return other === own
         ? []
         : `${name} is ${own} here, and ${printable(other)} there`;

@@ -15,7 +15,9 @@ export type Release = `${number}.${number}.${number}`;
 /** The release of this code. */
 export const RELEASE: Release = "0.8.0";
 /** The oldest release with which this one shares objects. Earlier ones would ignore options, and misread rows. */
-const OLDEST_WITH_OBJECTS: Release = "0.6.0";
+const OLDEST_WITH_OBJECTS: Release = "0.7.0";
+/** No release handles this event. Only a node that has more events than it announces seems to. */
+const UNUSED_EVENT = "unused";
 
 /** Returns true if a version is that of a release, or a later one. A suffix such as `-rc.1` does not count. */
 export function isAtLeast(version: string, least: Release): boolean {
@@ -41,20 +43,20 @@ export function runsAtLeast(
 }
 
 /**
- * Returns true if a node is known to be recent enough to share objects with this one.
+ * Returns true if a node is known to be recent enough to share objects with this one. An old node that has more
+ * events than it announces also passes: it seems to use every feature, but may have only plain events.
  *
  * @param service The scope of the service through which tools reach objects.
  */
 export function sharesObjects(service: Pick<Scope, "id">, id: string): boolean {
   return runsAtLeast(service, id, OLDEST_WITH_OBJECTS) ||
-    // Delete in 0.8.0: of the nodes that announce no release, only those of 0.6.0 handle this event.
-    internalsOf(service).handles(id, "stuck");
+    internalsOf(service).handles(id, UNUSED_EVENT);
 }
 
 /** Says that nodes are too old to share objects, and how to upgrade. */
 export function tooOld(nodes: Iterable<string>): string {
   const ids = [...nodes].sort();
-  return `devts 0.5.0 or earlier runs on ${ids.length > 1 ? "nodes" : "node"} ${
+  return `devts 0.6.0 or earlier runs on ${ids.length > 1 ? "nodes" : "node"} ${
     listed(ids)
   }. Upgrade all servers to ${OLDEST_WITH_OBJECTS} first, or stop all old servers: later releases open their data`;
 }

@@ -38,17 +38,12 @@ export async function jobs(
     cursor: string,
     limit: number,
   ): Promise<[found: Job<unknown, unknown>[], end: string]> => {
-    // Delete in 0.8.0: the offset, which is for servers of 0.6.0.
-    const [skipped = "", position] = cursor.split("-");
-    const offset = numberOf(skipped);
     const found = await ask("list", {
       state,
-      options: { newestFirst: true, offset, limit },
-      ...position
-        ? { before: numberOf(position) }
-        : offset === 0 && { before: null },
+      options: { limit },
+      before: cursor ? numberOf(cursor) : null,
     });
-    return [found, `${offset + found.length}-${found.at(-1)?.position ?? ""}`];
+    return [found, String(found.at(-1)?.position)];
   };
   const [found, end] = await list(after, PAGE);
   // Large jobs fill a reply early, so a short page need not be the last one.

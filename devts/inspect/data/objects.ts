@@ -28,7 +28,7 @@ export interface RowsView {
 
 export interface ObjectStory extends RowsView {
   readonly labels: ShownLabels;
-  /** `null` while the feature is frozen, or has a server of 0.6.0. */
+  /** `null` while the feature is frozen. */
   readonly details: {
     readonly log: readonly (readonly [position: number, data: string])[];
     readonly outbox: readonly WaitingItem[];

@@ -1,5 +1,4 @@
 /** Reads runs for the dashboard. */
-import { RequestError } from "@devts/node";
 import { checkChoice } from "../../work/attempts/checks.ts";
 import type { RunList } from "../../workflows/admin/commands.ts";
 import type { RunView } from "../../workflows/admin/run_view.ts";
@@ -14,7 +13,7 @@ import {
   TIMEOUT,
 } from "./source.ts";
 import { PARTIAL, whereOf } from "./search.ts";
-import { FULL, HIDDEN, type ShownLabels } from "./values.ts";
+import { FULL, type ShownLabels } from "./values.ts";
 
 /** Number of runs in the list that needs no credential, and of steps on a timeline. */
 const MAX_RUNS = 20;
@@ -59,9 +58,8 @@ export async function publicRun(
 /** Lists the runs in a state that have the labels in `filter`, the newest first. */
 export async function runs(
   source: Source,
-  query: Query,
+  { name, state, filter, after }: Query,
 ): Promise<Page<RunLine>> {
-  const { name, state, filter, after } = query;
   checkChoice("the state", state, FILTERS);
   const labels = whereOf(filter);
   if ("state" in labels) throw new TypeError("choose the state with the tabs");
@@ -72,31 +70,19 @@ export async function runs(
     after: after || null,
     partial: true,
   };
-  try {
-    const { items, next, isPartial } = await source.inspector.workflows.ask(
-      "find",
-      request,
-      TIMEOUT,
-    );
-    return {
-      items: items.map((run) => ({
-        ...summaryOf(source, name, run),
-        labels: source.values(name).labels(run.labels),
-      })),
-      next,
-      ...isPartial && { note: PARTIAL },
-    };
-  } catch (error) {
-    // Delete in 0.8.0: servers of 0.6.0 lack the command.
-    if (!(error instanceof RequestError && error.reason === "unhandled")) {
-      throw error;
-    }
-    const note =
-      "A server of 0.6.0 has answered, which has neither labels nor further pages.";
-    if (filter || after) throw new Refusal(503, note);
-    const { runs, hasMore } = await publicRuns(source, query);
-    return { items: runs, next: null, ...hasMore && { note } };
-  }
+  const { items, next, isPartial } = await source.inspector.workflows.ask(
+    "find",
+    request,
+    TIMEOUT,
+  );
+  return {
+    items: items.map((run) => ({
+      ...summaryOf(source, name, run),
+      labels: source.values(name).labels(run.labels),
+    })),
+    next,
+    ...isPartial && { note: PARTIAL },
+  };
 }
 
 export async function run(source: Source, query: Query): Promise<RunStory> {
@@ -143,23 +129,24 @@ async function read(
   };
   const view = await source.inspector.workflows.ask("show", request, TIMEOUT);
   if (!view) throw new Refusal(404, "There is no such run.");
+  // `redact` would miss the keys of a Map.
+  if (request.mapsAsObjects && !view.mapsAsObjects) {
+    throw new Refusal(
+      503,
+      "The server of this run is older than devts 0.7.0. Upgrade it.",
+    );
+  }
   const values = source.values(name);
-  // Delete in 0.8.0: in the JSON of 0.6.0, an array of arrays may be a Map whose keys `redact` would miss.
-  const isAmbiguous = request.mapsAsObjects && !view.mapsAsObjects;
-  const shown = (name: string, json: string, max?: number): string =>
-    isAmbiguous && json.includes("[[")
-      ? HIDDEN
-      : values.ofJson(name, json, max);
   return {
     ...view,
     labels: values.labels(view.labels),
     error: errorOf(source, name, view.error),
-    input: shown("input", view.input, FULL),
-    result: shown("result", view.result, FULL),
-    ...view.progress && { progress: shown("progress", view.progress) },
+    input: values.ofJson("input", view.input, FULL),
+    result: values.ofJson("result", view.result, FULL),
+    ...view.progress && { progress: values.ofJson("progress", view.progress) },
     steps: view.steps.map((step) => ({
       ...step,
-      result: shown("result", step.result),
+      result: values.ofJson("result", step.result),
       error: errorOf(source, name, step.error),
     })),
   };

@@ -49,11 +49,6 @@ export async function letters(
     const reply = await ask("failed", { consumer: id, count, from });
     if (reply.length === 0) return { items, next: null };
     for (const one of reply) {
-      // Delete in 0.8.0: servers of 0.6.0 ignore `from`.
-      if (one.position < from) {
-        const note = "A server of 0.6.0 lists only the oldest dead letters.";
-        return { items, next: null, note };
-      }
       if (items.length === PAGE) return { items, next: String(from) };
       items.push({
         ...one,

@@ -350,12 +350,11 @@ s.length>0&&o(Nr,{items:s}),o(me,{route:e}),o("div",{class:"columns",children:[o
 {items:n.rows,empty:"This object has no rows.",columns:{row:([i])=>i,version:([,,i])=>i,value:([,i])=>n.rows.length>Sr?o(
 G,{text:i}):o(ye,{text:i})}}),o(ct,{route:e,next:n.next})]}),r.length>0&&o(v,{id:"log",title:"End of the log",children:o(
 O,{items:r,columns:{position:([i])=>\`#\${i}\`,entry:([,i])=>o(G,{text:i})}})})]}),!n.details&&o("p",{class:"notice",children:"\\
-The log and the outbox cannot be read while the cluster is frozen, or has servers of 0.6.0."})]})]})}function Nr({items:e}){
-let{features:t}=x();function n({feature:r,key:s}){let i=t.find(({name:l})=>l===r)??t.find(({name:l})=>r.startsWith(\`\${l}\\
-/\`));if(!i)return r;let{kind:u,name:c}=i,a=u==="objects"?s:u==="workflows"?s.slice(s.indexOf("/")+1):"";return o("a",{href:k(
-u,c,a),children:[c,a&&\` / \${a}\`]})}return o(v,{id:"outbox",title:"Outbox",note:"the first items that have not arrived ye\\
-t",children:o(O,{items:e,columns:{to:n,method:({method:r})=>r,state:({error:r})=>r?o(A,{text:r}):"waiting","":({id:r,error:s})=>s&&
-o(_t,{id:r})}})})}var Pr={workflows:"Runs that the present servers have finished",queues:"Finished jobs that are still stored"};function Cn(){
+The log and the outbox cannot be read while the cluster is frozen."})]})]})}function Nr({items:e}){let{features:t}=x();function n({
+feature:r,key:s}){let i=t.find(({name:l})=>l===r)??t.find(({name:l})=>r.startsWith(\`\${l}/\`));if(!i)return r;let{kind:u,name:c}=i,
+a=u==="objects"?s:u==="workflows"?s.slice(s.indexOf("/")+1):"";return o("a",{href:k(u,c,a),children:[c,a&&\` / \${a}\`]})}return o(
+v,{id:"outbox",title:"Outbox",note:"the first items that have not arrived yet",children:o(O,{items:e,columns:{to:n,method:({
+method:r})=>r,state:({error:r})=>r?o(A,{text:r}):"waiting","":({id:r,error:s})=>s&&o(_t,{id:r})}})})}var Pr={workflows:"Runs that the present servers have finished",queues:"Finished jobs that are still stored"};function Cn(){
 let{outages:e,others:t,backlogs:n,features:r,isChecking:s}=x();return o(w,{children:[e.length+t.length+n.length===0&&o("\\
 div",{id:"problems",class:\`notice is-\${s?"running":"done"}\`,children:o("b",{children:s?"Checking for problems\\u2026":"No\\
  problems."})}),t.length>0&&o(v,{title:"Problems",note:s?"checking for more\\u2026":"",children:o(ft,{id:"problems",problems:t})}),

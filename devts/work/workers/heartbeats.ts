@@ -11,7 +11,6 @@ import {
   listIn,
   type Processes,
   processOf,
-  runsAtLeast,
   setBounded,
   stringUpTo,
 } from "@devts/node/internal";
@@ -148,8 +147,6 @@ class SharedHeartbeats {
   /** `false` for a guest, which has rights to single features. */
   get #mayShare(): boolean {
     const scope = this.#scope;
-    return !scope.signal.aborted && !internalsOf(scope).node.isGuest() &&
-      // Delete in 0.8.0: an owner of 0.6.0 only knows the event of its feature.
-      scope.members.keys().every((id) => runsAtLeast(scope, id, "0.7.0"));
+    return !scope.signal.aborted && !internalsOf(scope).node.isGuest();
   }
 }

@@ -23,7 +23,7 @@ export interface RunView extends RunSummary {
   /** The last report, also without `hasData`; missing if there is none. */
   readonly progress?: string;
   readonly steps: readonly StepView[];
-  /** Confirms the option of this name, which servers of 0.6.0 ignore. */
+  /** Confirms the option of this name. Without that, a dashboard cannot redact the data. */
   readonly mapsAsObjects?: true;
   /** Number of steps that `steps` leaves out. */
   readonly omitted: number;

@@ -38,7 +38,7 @@ import {
   SEND_OPTIONS,
   START_OPTIONS,
 } from "../options.ts";
-import { FILTERS, INPUT, RUN } from "../rows.ts";
+import { FILTERS, RUN } from "../rows.ts";
 import type { Start, WorkflowContext } from "../run/context.ts";
 import type { Retried, RunEvent, Runner } from "../run/runner.ts";
 import type {
@@ -51,7 +51,7 @@ import type {
   Workflow,
   WorkflowCounters,
 } from "../types.ts";
-import { errorFor, isSameInput, readValue } from "../values.ts";
+import { errorFor, readValue } from "../values.ts";
 import { addresseeOf } from "./addressee.ts";
 import { readRetryPlan, readRun, type RetryPlan } from "./history.ts";
 import { RunFinder } from "./run_finder.ts";
@@ -144,16 +144,10 @@ export class WorkflowClient<I, R> implements Workflow<I, R>, RunSearch {
     runner: Remote<Runner>,
     { id, input, origin }: Start,
   ): Promise<void> {
-    const { payloads, rules } = this.#context;
+    const { rules } = this.#context;
     const isChecked = rules.ruleSet.checksIds && id !== origin.nonce;
     const isAccepted = await runner.start(input, origin, isChecked);
-    if (isAccepted || !isChecked) return;
-    // An owner of 0.6.0 does not compare. Delete in 0.8.0.
-    if (isAccepted === undefined) {
-      const stored = new Map((await runner.rows(""))?.rows).get(INPUT);
-      if (!stored || isSameInput(payloads, input, stored)) return;
-    }
-    throw conflictOf(this.name, id);
+    if (isChecked && !isAccepted) throw conflictOf(this.name, id);
   }
 
   send(

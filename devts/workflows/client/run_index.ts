@@ -163,8 +163,6 @@ export class RunIndex {
         const page = await this.read(partition, startAfter(0), 0, {
           entries: left.slice(0, AT_ONCE),
         });
-        // An owner of 0.6.0 answers for the empty range. Delete in 0.8.0.
-        if (page.length === 0) return;
         all.push(...page);
         left.splice(0, page.length);
       }

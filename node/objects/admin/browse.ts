@@ -1,6 +1,5 @@
 /** Shows the keys and rows of objects, for the command line and the dashboard. Secrets stay on their owners. */
 import type { Codec } from "@devts/protocol";
-import { runsAtLeast } from "../../behaviours/releases.ts";
 import { splitVersion } from "../owner/store/row_versions.ts";
 import { decodeExact } from "../../wire/exact_data.ts";
 import { isDetails, type ObjectDetails } from "./details.ts";
@@ -106,7 +105,7 @@ function rowOf(
   return parts ? [name, parts[1], parts[0]] : [name, codec.decode(bytes)];
 }
 
-/** Reads the details of an object. Resolves to `null` if the feature is secret or frozen, or has a server of 0.6.0. */
+/** Reads the details of an object. Resolves to `null` if the feature is secret or frozen. */
 export async function readDetails(
   client: AdminClient,
   feature: Feature,
@@ -114,11 +113,7 @@ export async function readDetails(
 ): Promise<ObjectDetails | null> {
   checkKey(key);
   const { scope } = client;
-  // Delete in 0.8.0: owners of 0.6.0 do not know the task.
-  const isKnown = feature.servers.every((id) =>
-    runsAtLeast(scope, id, "0.7.0")
-  );
-  if (!isKnown || feature.partitions === 0) return null;
+  if (feature.partitions === 0) return null;
   const partition = partitionOf(key, feature.partitions);
   const { entries } = await client.run(feature, partition, {
     kind: "details",

@@ -33,8 +33,8 @@ import {
 } from "../wire/encoded_values.ts";
 import { isAway } from "../../behaviours/members.ts";
 import { type Lack, Outages } from "./outages.ts";
-import { runsAtLeast, tooOld } from "../../behaviours/releases.ts";
-import { READ_ONLY, warnOfUncheckedRead } from "./reads.ts";
+import { tooOld } from "../../behaviours/releases.ts";
+import { READ_ONLY } from "./reads.ts";
 import { keyArgument } from "./shares.ts";
 import { CallChannel, type CallTarget } from "./call_channel.ts";
 import {
@@ -145,8 +145,6 @@ interface OpenCall extends Settling<unknown>, HeldCall {
   readonly isKeyed: boolean;
   /** `true` if it must change nothing. */
   readonly isRead: boolean;
-  /** The epoch whose owner cannot check that, as it runs 0.6.0; otherwise -1. */
-  uncheckedIn: number;
   args: Encoded;
   /** The trace context of the caller. */
   readonly trace: string | undefined;
@@ -287,7 +285,6 @@ export class Calls implements CallTarget {
         method,
         isKeyed,
         isRead,
-        uncheckedIn: -1,
         args: encoded,
         trace: this.#context.tracer?.inject(),
         handlerLine,
@@ -516,7 +513,7 @@ export class Calls implements CallTarget {
     const node = call.node = exchange.old.has(owner) ? "" : owner;
     if (!entry || node === "") return void call.attempts++;
     const { epoch } = entry;
-    const method = sentMethodOf(call, epoch);
+    const method = sentMethodOf(call);
     if (epoch !== call.epoch) call.refusals = 0;
     const id = withHandler(this.#idOf(call, now), call.handlerLine);
     const here = node === scope.id ? owned.get(partition) : undefined;
@@ -590,7 +587,6 @@ export class Calls implements CallTarget {
   }
 
   #refused(call: OpenCall, why: Refused): void {
-    if (why === "missing" && this.#readUnchecked(call)) return;
     const title = this.#titleOf(call);
     switch (why) {
       case "interrupted":
@@ -618,20 +614,6 @@ export class Calls implements CallTarget {
         call.cancel = this.#clock.after(pause, () => this.#send(call));
       }
     }
-  }
-
-  /**
-   * Sends a read as a plain call if its owner knows no reads, so that handlers go on during an upgrade. Returns true if
-   * it has. Delete in 0.8.0.
-   */
-  #readUnchecked(call: OpenCall): boolean {
-    const { scope, title } = this.#context;
-    if (!call.isRead || call.uncheckedIn === call.epoch) return false;
-    if (runsAtLeast(scope, call.node, "0.7.0")) return false;
-    warnOfUncheckedRead(scope, title, call.node);
-    call.uncheckedIn = call.epoch;
-    this.#send(call);
-    return true;
   }
 
   /** Rejects a call whose method the owner lacks, unless a deploy may bring it in time. */
@@ -784,10 +766,9 @@ export class Calls implements CallTarget {
   }
 }
 
-function sentMethodOf(call: OpenCall, epoch: number): string {
+function sentMethodOf(call: OpenCall): string {
   if (call.isKeyed) return KEYED_METHOD + call.method;
-  const isChecked = call.isRead && call.uncheckedIn !== epoch;
-  return isChecked ? READ_METHOD + call.method : call.method;
+  return call.isRead ? READ_METHOD + call.method : call.method;
 }
 
 function nothing(): void {}

@@ -6,7 +6,6 @@
  * new session, from which it learns that it was away.
  */
 import { pause } from "@devts/routing/clock";
-import { runsAtLeast } from "../../behaviours/releases.ts";
 import type { Scope } from "../../behaviours/scope.ts";
 import { internalsOf } from "../../behaviours/scope_internals.ts";
 import { sharedTimers } from "../../common/shared_timers.ts";
@@ -100,12 +99,9 @@ export class EventCounts {
 
   /** Returns false for a node without the feature. One that drains looks the same, so it asks for its count itself. */
   #mayConfirm(id: string): boolean {
-    const internals = internalsOf(this.#scope);
+    const scope = this.#scope;
     // Only nodes that can watch handle replies.
-    const mayWatch = internals.handles(id, "r");
-    if (runsAtLeast(this.#scope, id, "0.7.0")) return mayWatch;
-    // A node of 0.6.0 always asks for its count. Only one whose announcement is missing remains.
-    return !mayWatch && !internals.nodesWithout("r").has(id);
+    return internalsOf(scope).node.mayHandle(id, `${scope.name}/r`);
   }
 
   async #report(node: string): Promise<void> {

@@ -29,7 +29,7 @@ import { LABEL_ENTRIES } from "../wire/object_messages.ts";
 import type { KeyListsContext } from "./key_lists.ts";
 import type { LabelRows } from "./label_rows.ts";
 
-/** Time in which a host must answer, in ms, and that for a partial search. A host of 0.6.0 never does. */
+/** Time in which a host must answer, in ms, and that for a partial search. */
 const TIMEOUT = 5_000;
 const PARTIAL_TIMEOUT = 1_000;
 /** Time for which a search waits for the hosts beyond a majority, in ms. Their answers save questions to owners. */
@@ -157,7 +157,7 @@ export class HostsIndex implements LabelIndex {
         `the index is still being built on ${listed(building)}`,
       )
       : new Error(
-        "a majority of the replicas of some keys does not answer, or runs devts 0.6.0",
+        "a majority of the replicas of some keys does not answer",
       );
   }
 

@@ -8,11 +8,7 @@ import type { Codec } from "@devts/protocol";
 import { pause } from "@devts/routing/clock";
 import { outsideRequest } from "../../common/async_context.ts";
 import { callBack } from "../../common/callbacks.ts";
-import {
-  callbackFailed,
-  internalsOf,
-} from "../../behaviours/scope_internals.ts";
-import { runsAtLeast } from "../../behaviours/releases.ts";
+import { callbackFailed } from "../../behaviours/scope_internals.ts";
 import type { Scope } from "../../behaviours/scope.ts";
 import { reasonOf } from "../../errors.ts";
 import { sharedTimers } from "../../common/shared_timers.ts";
@@ -38,15 +34,14 @@ import {
   writeName,
 } from "../wire/object_messages.ts";
 import {
-  readCounted,
   readEvent,
   readSent,
   readWatch,
   readWatched,
   type SentEvents,
   type WatchAnswer,
-  writeCounted,
   writeEvent,
+  writeSent,
   writeWatch,
   writeWatched,
 } from "../wire/watch_messages.ts";
@@ -55,7 +50,6 @@ import type { NameOf } from "../api/counters.ts";
 import type { Exchange, ExchangeEvents } from "../peers/exchange.ts";
 import type { ObjectEvent } from "../owner/commits.ts";
 import { CHECK, EventCounts, NOTHING } from "./event_counts.ts";
-import { type EventStamp, eventStampOf } from "./event_stamp.ts";
 import type { OwnerMonitor } from "./owner_monitor.ts";
 import type { Position, PositionHandler } from "./watch_source.ts";
 import type { OwnedPartition } from "../owner/partition.ts";
@@ -124,8 +118,6 @@ interface ReceivedEvents {
   readonly from: number;
   /** The last number. */
   count: number;
-  /** The stamp of the last answer with this count. */
-  stamp?: number | null;
 }
 
 /** The nodes that watch a key of this node. */
@@ -171,7 +163,6 @@ export class Watches {
   #lastEvent = 0;
   /** The events to each member that has asked for some. */
   readonly #sent: EventCounts;
-  readonly #stamp: EventStamp;
   readonly #watches = new Map<string, Watch>();
   /** The events of the owners of these keys. */
   readonly #received = new Map<string, ReceivedEvents>();
@@ -187,11 +178,7 @@ export class Watches {
     // Another run of this node begins elsewhere.
     const session = Math.floor(scope.random() * 2 ** 47);
     this.#sent = new EventCounts(scope, exchange, kinds.sent, session);
-    this.#stamp = eventStampOf(scope, session);
-    // This node may have closed the same feature before.
-    this.#stamp.change();
     scope.onSystem("leave", ({ member: { id } }) => {
-      this.#stamp.change();
       for (const key of this.#audiences.keys()) this.#leave(key, id);
     });
     exchange.on(kinds.watch, async (reader, from) => {
@@ -216,11 +203,10 @@ export class Watches {
       return () => {};
     });
     scope.draining.addEventListener("abort", () => this.#checkOwners());
-    exchange.on(kinds.count, (_reader, from) => {
-      // A guest must not learn how busy other features are.
-      const stamp = internalsOf(scope).isGuest(from) ? null : this.#stamp.value;
-      return (to) => writeCounted(to, { ...this.#sent.to(from), stamp });
-    });
+    exchange.on(
+      kinds.count,
+      (_reader, from) => (to) => writeSent(to, this.#sent.to(from)),
+    );
   }
 
   /** Number of keys of this node that are watched. */
@@ -301,14 +287,13 @@ export class Watches {
           continue;
         }
         const sent = this.#sent.add(node);
-        this.#stamp.change();
         const event = { ...sent, key, epoch, n, data };
         exchange.tell(node, this.#kinds.event, (to) => writeEvent(to, event));
       }
     }
   }
 
-  /** Forgets former owners, and asks for lost events while an owner does not report its count. */
+  /** Forgets former owners, and asks for lost events while this node drains, as owners then report no count. */
   async #checkOwners(): Promise<void> {
     if (this.#isChecking) return;
     const { scope } = this.#context;
@@ -324,33 +309,26 @@ export class Watches {
         if (!owners.has(node)) this.#received.delete(node);
       }
       owners.delete(id);
-      const silent = [...owners].filter((node) =>
-        // Delete in 0.8.0, with `event_stamp.ts`: an owner of 0.6.0 reports to nobody.
-        draining.aborted || !runsAtLeast(scope, node, "0.7.0")
-      );
-      if (silent.length === 0) break;
-      for (const node of silent) this.#checkOwner(node);
+      if (!draining.aborted || owners.size === 0) break;
+      for (const node of owners) this.#checkOwner(node);
     }
     this.#isChecking = false;
   }
 
-  /** Asks a node how many events it has sent, unless its stamp shows that the last answer still holds. */
+  /** Asks a node how many events it has sent. */
   async #checkOwner(node: string): Promise<void> {
-    const { scope: { clock }, exchange } = this.#context;
-    const last = (): number | null => this.#received.get(node)?.stamp ?? null;
-    const shared = last() !== null && this.#stamp.of(node, clock.now());
-    if (shared && (await shared ?? NaN) === last()) return;
-    const stamp = exchange.ask(node, this.#kinds.count, () => {}, TIMEOUT)
-      .then((answer) => {
-        if (!answer) return null;
-        const counted = readCounted(answer);
-        return this.#check(node, counted, 0).stamp = counted.stamp;
-      })
-      .catch((error) => {
-        exchange.failed(error);
-        return null;
-      });
-    this.#stamp.share(node, stamp, clock.now());
+    const { exchange } = this.#context;
+    try {
+      const answer = await exchange.ask(
+        node,
+        this.#kinds.count,
+        () => {},
+        TIMEOUT,
+      );
+      if (answer) this.#check(node, readSent(answer), 0);
+    } catch (error) {
+      exchange.failed(error);
+    }
   }
 
   /** Adds a node to those who watch a key. Resolves to the state. */

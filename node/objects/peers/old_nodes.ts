@@ -37,8 +37,6 @@ export interface OldNodesContext {
 export class OldNodes {
   readonly #context: OldNodesContext;
   readonly #ids = new Set<string>();
-  /** The members that are known to be recent. Delete in 0.8.0: a node of 0.6.0 no longer shows that while it closes. */
-  readonly #recent = new Set<string>();
   #state: "starting" | "admitted" | "refused" = "starting";
   /** Time at which this node first knew the cluster, in ms. */
   #connectedAt: number | null = null;
@@ -52,7 +50,6 @@ export class OldNodes {
     );
     scope.onSystem("join", ({ id }) => this.#judge(id));
     scope.onSystem("leave", ({ member: { id } }) => {
-      this.#recent.delete(id);
       this.#ids.delete(id);
     });
   }
@@ -112,12 +109,9 @@ export class OldNodes {
     const isUser = scope.members.has(id) && own.handles(id, "m");
     if (!isUser || own.isGuest(id) || scope.signal.aborted) return null;
     const service = serviceOf(scope).scope;
-    if (sharesObjects(service, id)) {
-      this.#recent.add(id);
-      return false;
-    }
+    if (sharesObjects(service, id)) return false;
     if (internalsOf(service).handles(id, "features")) return true;
-    return isTransient || this.#recent.has(id) ? null : true;
+    return isTransient ? null : true;
   }
 
   #report(ids: Iterable<string>): void {

@@ -21,7 +21,6 @@ class World {
   readonly #network = new VirtualNetwork({ seed: 1, latency: 1 });
   readonly clock = this.#network.clock;
   readonly log = new Log();
-  hasReleases = false;
 
   /** Starts a node that joins the server, unless it is that. */
   async start(id: string, subscriptions = 1_000): Promise<Node> {
@@ -31,12 +30,12 @@ class World {
       logger: this.log,
       limits: { subscriptions },
     });
-    // It ignores the announced releases, so all other nodes look like those before 0.7.0.
-    if (!this.hasReleases) {
-      node.use("no releases", (scope) => {
-        Object.assign(internalsOf(scope).node, { releaseOf: () => null });
-      });
-    }
+    // The node "old" looks like one before 0.7.0, which announces no release.
+    node.use("releases", (scope) => {
+      const { node } = internalsOf(scope);
+      const { releaseOf } = node;
+      node.releaseOf = (id) => id === "old" ? null : releaseOf(id);
+    });
     await this.clock.settle(node.listen(`virtual://${id}`));
     if (id !== "server") await this.clock.settle(node.join("virtual://server"));
     return node;
@@ -45,7 +44,7 @@ class World {
   /** The number of errors that name the upgrade path, once all announcements have arrived. */
   async refusals(): Promise<number> {
     await this.clock.pass(1_000);
-    return this.log.of("error").filter((line) => line.includes("0.6.0")).length;
+    return this.log.of("error").filter((line) => line.includes("0.7.0")).length;
   }
 }
 
@@ -63,10 +62,11 @@ function announce(node: Node, name: string, ...events: string[]): Scope {
 }
 
 for (
-  const [release, service] of [["0.3.0", []], ["0.5.0", [
-    "features",
-    "stored",
-  ]]] as const
+  const [release, service] of [
+    ["0.3.0", []],
+    ["0.5.0", ["features", "stored"]],
+    ["0.6.0", ["features", "stored", "stuck"]],
+  ] as const
 ) {
   Deno.test(`a node with the events of ${release} refuses a start only if it was there first`, async () => {
     for (const isFirst of [true, false]) {
@@ -88,7 +88,6 @@ for (
 
 Deno.test("a node that announces its release is not old, whatever it handles", async () => {
   const world = new World();
-  world.hasReleases = true;
   await world.clock.settle(roomsOn(await world.start("server")).ready);
   const node = await world.start("recent");
   announce(node, "rooms", "m");
@@ -110,7 +109,7 @@ Deno.test("a node whose service for tools closes first is not old", async () => 
 Deno.test("a node that has more events than it announces is not old", async () => {
   const world = new World();
   await world.clock.settle(roomsOn(await world.start("server")).ready);
-  const node = await world.start("busy", 10);
+  const node = await world.start("old", 10);
   announce(node, "rooms", "m");
   announce(node, "many", ...Array.from({ length: 20 }, (_, n) => `e${n}`));
   announce(node, "devts.objects", "features", "stuck");

@@ -74,7 +74,7 @@ export class Balance {
   /** For each set of servers, the next owners of its features. */
   readonly #plans = new Map<string, ReadonlyMap<string, string>>();
 
-  /** Notes the state of a feature; `null` if it has ended, or is placed by its hash. */
+  /** Notes the state of a feature; `null` if it has ended. */
   update(name: string, placed: Placed | null): void {
     const feature = placed && { ...placed, name, family: familyOf(name) };
     if (

@@ -1,6 +1,5 @@
 /** Ranks the hosts that can own a partition: by its hash, or by the balance if the feature has no other partition. */
-import { runsAtLeast } from "../../behaviours/releases.ts";
-import { internalsOf, perNode } from "../../behaviours/scope_internals.ts";
+import { perNode } from "../../behaviours/scope_internals.ts";
 import { Balance } from "./balance.ts";
 import type { Placement, PlacementContext } from "./placement.ts";
 import { nodeOf, type PartitionEntry } from "./table.ts";
@@ -24,8 +23,6 @@ export class OwnerRanking {
     this.#balance = times.partitions === 1 ? balanceOf(scope) : null;
     if (!this.#balance || scope.signal.aborted) return;
     this.#balance.followers.add(onChange);
-    // The balance waits until all servers have announced their releases.
-    internalsOf(scope).node.followHandlers(onChange, scope.signal);
     scope.signal.addEventListener("abort", () => {
       this.#balance?.followers.delete(onChange);
       this.#balance?.update(scope.name, null);
@@ -55,11 +52,9 @@ export class OwnerRanking {
           !hosts.standIns.has(nodeOf(host));
     const servers = current.hosts.filter(serves).map(nodeOf).sort();
     const candidates = this.#byHash(0, entry).filter(serves).map(nodeOf);
-    // Delete in 0.8.0: a server of 0.6.0 ranks by the hash, and would hand the feature back.
-    const isAgreed = servers.every((id) => runsAtLeast(scope, id, "0.7.0"));
     this.#balance.update(
       scope.name,
-      isAgreed ? { owner: nodeOf(entry.owner), servers, candidates } : null,
+      { owner: nodeOf(entry.owner), servers, candidates },
     );
   }
 

@@ -2,7 +2,6 @@
  * A node may miss a new table without noticing anything. So it regularly sends a random host the number of each
  * table. All tables that go to the same host share one message, as an idle server may have dozens.
  */
-import { runsAtLeast } from "../../behaviours/releases.ts";
 import type { Scope } from "../../behaviours/scope.ts";
 import { internalsOf, perNode } from "../../behaviours/scope_internals.ts";
 import { sharedTimers } from "../../common/shared_timers.ts";
@@ -104,7 +103,5 @@ function tell(node: string, features: readonly Feature[]): void {
 /** Returns true if a node takes the numbers of other features from this one. A guest has rights to single features. */
 function canCarry({ scope }: Feature, node: string): boolean {
   const internals = internalsOf(scope);
-  return internals.handles(node, "m") && !internals.node.isGuest() &&
-    // Delete in 0.8.0: a node of 0.6.0 ignores the message.
-    runsAtLeast(scope, node, "0.7.0");
+  return internals.handles(node, "m") && !internals.node.isGuest();
 }

@@ -142,7 +142,7 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
       await cluster.lose(owner, 10);
       await cluster.sees("lost", 2_100);
     },
-    { file: "watches.ts", code: "draining.aborted ||", fault: "" },
+    { file: "watches.ts", code: "!draining.aborted ||", fault: "true ||" },
   ],
   "a node finds the tables that it has missed with one message": [
     async (cluster) => {

@@ -16,8 +16,6 @@ export const ANSWER = 0;
  * there is none if it cannot.
  */
 export const PING = 30;
-/** The body of a {@linkcode PING} whose answer has a byte if the node waits for long alarms of earlier owners. */
-export const AWAITS_ALARMS = 2;
 /** The number of the table of a node. */
 export const NUMBER = 31;
 /** A table. Layout: `object_table.ts`. */

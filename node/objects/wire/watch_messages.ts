@@ -66,21 +66,6 @@ export function readWatched(reader: Reader): WatchAnswer {
   return { ...readSent(reader), n: reader.u48(), reply: readReply(reader) };
 }
 
-/** The answer to the question for lost events. */
-export interface CountedEvents extends SentEvents {
-  /** See `event_stamp.ts`. It is `null` for a guest. */
-  readonly stamp: number | null;
-}
-
-export function writeCounted(writer: Writer, answer: CountedEvents): void {
-  writeSent(writer, answer);
-  if (answer.stamp !== null) writer.u48(answer.stamp);
-}
-
-export function readCounted(reader: Reader): CountedEvents {
-  return { ...readSent(reader), stamp: reader.done ? null : reader.u48() };
-}
-
 /** Writes the count of events, with which their messages begin. */
 export function writeSent(
   writer: Writer,

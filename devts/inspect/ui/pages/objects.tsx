@@ -153,8 +153,7 @@ export function ObjectPage({ route }: { route: Route }): VNode {
           </div>
           {!object.details && (
             <p class="notice">
-              The log and the outbox cannot be read while the cluster is frozen,
-              or has servers of 0.6.0.
+              The log and the outbox cannot be read while the cluster is frozen.
             </p>
           )}
         </>

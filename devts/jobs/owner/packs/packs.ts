@@ -31,8 +31,8 @@ const MAX_SMALL_WRITES = 3;
 export interface PacksContext {
   readonly codec: Codec;
   readonly sizes: Sizes;
-  /** Returns true if new jobs may be packed. Without it, none are. */
-  readonly mayPack?: () => boolean;
+  /** `true` if new jobs may be packed. */
+  readonly mayPack?: boolean;
 }
 
 /** The table of the jobs, as the packs use it. */
@@ -102,7 +102,7 @@ export class Packs {
     const { cold } = this.#store;
     const { sizes: { pack: sizes }, mayPack } = this.#context;
     if (!sizes || count < sizes.least || !cold) return null;
-    if (cold.isWatched || !mayPack?.()) return null;
+    if (cold.isWatched || !mayPack) return null;
     const packs = new Map<NewJob, Pack>();
     const runs = new Map<string | null, number>();
     let last: string | null = null;
