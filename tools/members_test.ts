@@ -1,5 +1,6 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import { publishedMembers, ROOT, toMember } from "./members.ts";
+import { propertiesOf } from "@devts/node/internal";
+import { parseConfig, publishedMembers, ROOT, toMember } from "./members.ts";
 
 Deno.test("publishedMembers() returns the packages, but no replacement of @std", async () => {
   const members = await publishedMembers();
@@ -16,6 +17,16 @@ Deno.test("publishedMembers() returns the packages, but no replacement of @std",
 Deno.test("all published packages have the same version", async () => {
   const members = await publishedMembers();
   assertEquals(new Set(members.map(({ version }) => version)).size, 1);
+});
+
+Deno.test("the packages pin each other to exactly their version", async () => {
+  const config = parseConfig(
+    await Deno.readTextFile(new URL("deno.json", ROOT)),
+  );
+  for (const { name, version } of await publishedMembers()) {
+    if (name === config.name) continue;
+    assertEquals(propertiesOf(config.imports)[name], `jsr:${name}@${version}`);
+  }
 });
 
 Deno.test("toMember() treats a single entry as the main one", () => {

@@ -89,6 +89,12 @@ export interface Command extends Declaration {
   run(options: Arguments): void | Promise<void>;
 }
 
+/** The result of `parseArgs`, whose own type is wrong unless the names of the options are literals. */
+interface Parsed {
+  readonly _: readonly (string | number)[];
+  readonly [name: string]: unknown;
+}
+
 /**
  * Reads the arguments of a command.
  *
@@ -104,7 +110,7 @@ export function readArguments(given: readonly string[]): Arguments {
     throw new UsageError(`The option ${valued.split("=")[0]} takes no value`);
   }
   const marked = given.map((arg) => VALUE.test(arg) ? MARK + arg : arg);
-  const { _, h, ...options } = parseArgs(marked, {
+  const { _, h, ...options }: Parsed = parseArgs(marked, {
     string: ["_", ...names],
     collect: LISTS,
     boolean: [...FLAGS, "h"],

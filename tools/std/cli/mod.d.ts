@@ -1,7 +1,7 @@
 /** Options of {@linkcode parseArgs} that this project uses. */
-export interface ParseOptions {
-  readonly boolean?: readonly string[];
-  readonly string?: readonly string[];
+export interface ParseOptions<Name extends string> {
+  readonly boolean?: readonly Name[];
+  readonly string?: readonly Name[];
   readonly collect?: readonly string[];
   readonly negatable?: readonly string[];
   readonly alias?: Readonly<Record<string, string | readonly string[]>>;
@@ -11,13 +11,15 @@ export interface ParseOptions {
 }
 
 /**
- * Parsed arguments: positional ones in `_`, and options by name. The original package infers narrower
- * types, with which code for `unknown` also compiles.
+ * Parsed arguments: positional ones in `_`, and options by name. The original package infers the type of an option
+ * from its name. If the names are not literals, each option gets the types of all kinds at once.
  */
-export interface Args {
-  _: (string | number)[];
-  [name: string]: unknown;
-}
+type Args<Name extends string> =
+  & { _: (string | number)[] }
+  & Record<string, string extends Name ? string[] & boolean[] : unknown>;
 
 /** Parses command line arguments. */
-export function parseArgs(args: string[], options?: ParseOptions): Args;
+export function parseArgs<Name extends string = never>(
+  args: string[],
+  options?: ParseOptions<Name>,
+): Args<Name>;
