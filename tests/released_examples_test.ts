@@ -1,5 +1,7 @@
 /** The examples and pages of released versions work with this one, as programs of users do. */
 import { assert, assertEquals } from "@std/assert";
+import { IS_GATE, leftOut } from "../tools/_depth.ts";
+import { isInGate } from "../tools/gate.ts";
 import { filesUnder, ROOT } from "../tools/members.ts";
 import {
   checkoutOf,
@@ -57,13 +59,18 @@ for (const page of await pagesOf(ROOT)) {
 }
 
 for (const version of VERSIONS.toReversed()) {
+  const name = `examples and pages of version ${version} work with this one`;
+  if (IS_GATE && version !== PREVIOUS) {
+    Deno.test(leftOut(name));
+    continue;
+  }
   const root = await checkoutOf(version, ...PATHS);
   if (root !== null) await dropCoveredPrograms(root);
   Deno.test({
-    name: `examples and pages of version ${version} work with this one`,
+    name,
     ignore: root === null,
     timeout: 3 * LIMIT,
-    fn: () => run(new URL(root ?? ""), version),
+    fn: (t) => run(t, new URL(root ?? ""), version),
   });
 }
 
@@ -85,13 +92,21 @@ async function dropCoveredPrograms(root: URL): Promise<void> {
 }
 
 /** Runs the tests of the examples in a folder, and the programs on the pages. */
-async function run(root: URL, version: Release): Promise<void> {
+async function run(
+  t: Deno.TestContext,
+  root: URL,
+  version: Release,
+): Promise<void> {
   const texts = [...REWORDED.get(version) ?? [], ...MARKUP];
   await copyPackages(root);
   for (const file of [CONFIG, "examples/deno.lock"]) {
     await Deno.copyFile(new URL(file, ROOT), new URL(file, root));
   }
-  const tests = await changedTests(root);
+  const { tests = [], long = [] } = Object.groupBy(
+    await changedTests(root),
+    (test) => !IS_GATE || isInGate(test) ? "tests" : "long",
+  );
+  for (const test of long) await t.step(leftOut(test));
   for (const test of tests) {
     await replaceIn(new URL(test, root), [...texts, ...RACES.get(test) ?? []]);
   }

@@ -1,4 +1,5 @@
 /** Loads the files of a group into one isolate. The modules that `groups.ts` writes import it. */
+import { startFile } from "./_depth.ts";
 import { wrapTests } from "./_wrap_tests.ts";
 
 /** Path of the file that registers its tests now. */
@@ -13,6 +14,7 @@ export async function add(
   load: () => Promise<unknown>,
 ): Promise<void> {
   current = file;
+  startFile();
   try {
     await load();
   } catch (error) {

@@ -1,7 +1,5 @@
 /** Lets test files share an isolate. Alone, each loads and warms up devts again, which often costs more than its tests. */
 
-/** Number of files in a group. Neighbours share one, as they run the same code. */
-const SIZE = 24;
 /** Matches code that needs an isolate of its own: hooks, which would apply to the whole group, and global state. */
 const ALONE = /\bDeno\.test\.|\bglobalThis\b/;
 /** Files that leave a timer running on purpose. The sanitizer would blame the tests of the next file. */
@@ -18,11 +16,13 @@ const UNCAUGHT = /^\S*\/group_\d+\.js(?= \(uncaught error\))/;
  * instead of the files.
  *
  * @param files Paths from `root`.
+ * @param size Number of files in a group. Neighbours share one, as they run the same code.
  */
 export async function writeGroups(
   root: URL,
   files: readonly string[],
   folder: string,
+  size: number,
 ): Promise<string[]> {
   const shared: string[] = [];
   const alone: string[] = [];
@@ -35,7 +35,7 @@ export async function writeGroups(
   const quote = JSON.stringify;
   const groups: string[] = [];
   while (shared.length > 0) {
-    const lines = shared.splice(0, SIZE).map((file) =>
+    const lines = shared.splice(0, size).map((file) =>
       `await add(${quote(file)}, () => import(${quote(new URL(file, root))}));`
     );
     const head = `import { add } from ${

@@ -13,7 +13,7 @@ async function run(
       await Deno.writeTextFile(`${folder}/${file}`, source);
     }
     const root = new URL(`file://${folder}/`);
-    const paths = await writeGroups(root, Object.keys(sources), folder);
+    const paths = await writeGroups(root, Object.keys(sources), folder, 24);
     const preload = import.meta.resolve("./_time_limits.ts");
     const flags = ["-A", "--no-check", "--parallel", `--preload=${preload}`];
     const { stdout } = await new Deno.Command(Deno.execPath(), {

@@ -1,4 +1,5 @@
 /** Says which tests a run has skipped, and what they need. A skipped test that nobody notices proves nothing. */
+import { LEFT_OUT } from "./_depth.ts";
 
 /** A test that did not run. */
 export interface Skip {
@@ -22,6 +23,7 @@ const LACKS = /no nats-server|no Chromium|cannot create network namespaces/;
 const EXPECTED: Readonly<
   Record<string, (skip: Skip, machine: Machine) => boolean>
 > = {
+  "that only DEPTH=long runs": ({ name }) => name.endsWith(LEFT_OUT),
   "that do not apply to their subject or to this runtime": ({ file, name }) =>
     name.includes("skipped: ") && !LACKS.test(name) ||
     /^transport\/(?:node_descriptors|tls_way)_test/.test(file) ||

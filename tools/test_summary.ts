@@ -10,8 +10,6 @@ const SKIPPED = /^(?:\S+ =>)?\s*(.+) \.\.\. ignored \(/;
 /** Matches the duration in the result of a test. A step is indented, or has the name of its test and dots before its own. */
 const DURATION =
   /^\S(?:(?! \.\.\. ).)* \.\.\. (?:ok|FAILED.*) \((?:(\d+)ms|(?:(\d+)m)?(\d+)s)\)$/;
-/** Number of files that a run names as its slowest. */
-const SLOWEST = 10;
 /** Matches the line with the numbers of passed and failed tests. */
 const RESULT = /^(?:ok|FAILED) \| /;
 
@@ -68,11 +66,11 @@ export class Summary {
     return / \.\.\. FAILED |has been running for/.test(line);
   }
 
-  /** Returns a line for each of the slowest files, if the run has more files than that. */
-  get slowest(): readonly string[] {
-    if (this.#times.size <= SLOWEST) return [];
+  /** Returns a line for each of the slowest files, if the run has several files. */
+  slowest(count: number): readonly string[] {
+    if (this.#times.size < 2) return [];
     const lines = [...this.#times].sort(([, a], [, b]) => b - a)
-      .slice(0, SLOWEST)
+      .slice(0, count)
       .map(([file, ms]) => `${(ms / 1_000).toFixed(1).padStart(7)} s  ${file}`);
     return ["The slowest files:", ...lines];
   }

@@ -79,8 +79,8 @@ function ofFiles(count: number): Summary {
   return summary;
 }
 
-Deno.test("Summary names the ten slowest files, and counts the time of a step once", () => {
-  assertEquals(ofFiles(10).slowest, []);
+Deno.test("Summary names the slowest files, and counts the time of a step once", () => {
+  assertEquals(ofFiles(1).slowest(10), []);
   const summary = ofFiles(10);
   shown(
     summary,
@@ -93,7 +93,7 @@ Deno.test("Summary names the ten slowest files, and counts the time of a step on
       "adds ... ok (30s)",
     ].join("\n"),
   );
-  const { slowest } = summary;
+  const slowest = summary.slowest(10);
   assertEquals(slowest.slice(1, 4), [
     "   62.5 s  a_test.ts",
     "   30.0 s  b_test.ts",
@@ -106,7 +106,7 @@ Deno.test(".ci/run shows the lines of progress, and the slowest files", async ()
   const script = await Deno.readTextFile(new URL(".ci/run", ROOT));
   const [, pattern = "no pattern"] = /grep .* -E '(.*)'/.exec(script) ?? [];
   const { progress } = new Summary(new Set(["a.md"]));
-  for (const line of [progress, ...ofFiles(11).slowest]) {
+  for (const line of [progress, ...ofFiles(11).slowest(10)]) {
     assertMatch(line, new RegExp(pattern));
   }
 });

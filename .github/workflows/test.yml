@@ -5,6 +5,11 @@ on:
     branches: ["**"]
   pull_request:
   workflow_call:
+    inputs:
+      depth:
+        description: With `long`, all tests run instead of the gate, and so does the search.
+        type: string
+        required: true
 
 permissions:
   contents: read
@@ -27,8 +32,13 @@ jobs:
           - released
           - postgres13 runtimes
           - jsr
+          - search
+        exclude:
+          - stages: ${{ inputs.depth != 'long' && 'search' || '' }}
     runs-on: ubuntu-latest
-    timeout-minutes: 60
+    timeout-minutes: ${{ inputs.depth == 'long' && 120 || 40 }}
+    env:
+      DEPTH: ${{ inputs.depth || 'gate' }}
     container:
       image: node:24-bookworm
       # Some tests make networks of several hosts.

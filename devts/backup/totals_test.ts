@@ -5,7 +5,7 @@ import {
   assertMatch,
   assertRejects,
 } from "@std/assert";
-import { importMutant } from "../../node/coordination/tests/_mutant.ts";
+import { mutantTest } from "../../node/coordination/tests/_mutant.ts";
 import { eventually } from "../../node/tests/_support.ts";
 import { RetryLater } from "../jobs/mod.ts";
 import { Postgres, POSTGRES_BIN, sql } from "../postgres/_server.ts";
@@ -83,19 +83,23 @@ for (
     ["workflow", "workflows", "addressee.ts", "origin ? uuidOf(origin) :", ""],
   ] as const
 ) {
-  Deno.test(`the totals show if ${folder} ignore origins`, async () => {
-    const mutant = await importMutant({
+  Deno.test(mutantTest(
+    `the totals show if ${folder} ignore origins`,
+    {
       file,
       code,
       fault,
       folder: `../../../devts/${folder}/`,
-    }, "mod.ts");
-    await assertRejects(
-      () => onSqlite({ ...REAL, [part]: mutant[part] }),
-      AssertionError,
-      "not equal",
-    );
-  });
+    },
+    ["mod.ts"],
+    async (mutant) => {
+      await assertRejects(
+        () => onSqlite({ ...REAL, [part]: mutant[part] }),
+        AssertionError,
+        "not equal",
+      );
+    },
+  ));
 }
 
 Deno.test({ name: "on PostgreSQL", ignore: !POSTGRES_BIN }, async (t) => {

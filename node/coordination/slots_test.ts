@@ -4,7 +4,7 @@ import { seededRandom, VirtualClock } from "@devts/routing/testing";
 import { testSeeds } from "../../tests/harness/seeds.ts";
 import { pass, passFor } from "../tests/_support.ts";
 import { RegisterHistory } from "./suites/history.ts";
-import { importMutant, type Mutation } from "./tests/_mutant.ts";
+import { mutantTest, type Mutation } from "./tests/_mutant.ts";
 import { CoordinationError } from "./errors.ts";
 import { SlotRegisters, type SlotStore, type StoredSlot } from "./slots.ts";
 
@@ -175,14 +175,18 @@ const FAULTS: Readonly<Record<string, Mutation>> = {
 };
 
 for (const [rule, fault] of Object.entries(FAULTS)) {
-  Deno.test(`the test of slots finds a broken rule: ${rule}`, async () => {
-    const parts = await importMutant(fault, "slots.ts");
-    assert(hasSlots(parts));
-    for (let seed = 1; seed <= MAX_SEARCH; seed++) {
-      if (await run(parts, seed) !== null) return;
-    }
-    throw new Error(`${MAX_SEARCH} seeds did not find it`);
-  });
+  Deno.test(mutantTest(
+    `the test of slots finds a broken rule: ${rule}`,
+    fault,
+    ["slots.ts"],
+    async (parts) => {
+      assert(hasSlots(parts));
+      for (let seed = 1; seed <= MAX_SEARCH; seed++) {
+        if (await run(parts, seed) !== null) return;
+      }
+      throw new Error(`${MAX_SEARCH} seeds did not find it`);
+    },
+  ));
 }
 
 function hasSlots(module: object): module is SlotParts {

@@ -6,8 +6,9 @@
 import { assert, assertRejects } from "@std/assert";
 import { pause } from "@devts/routing/clock";
 import { seededRandom, VirtualClock } from "@devts/routing/testing";
+import { faultTest } from "../../tools/_depth.ts";
 import { ARE_USUAL_SEEDS, testSeedLoop } from "../../tests/harness/seeds.ts";
-import { importMutant } from "../coordination/tests/_mutant.ts";
+import { mutantTest } from "../coordination/tests/_mutant.ts";
 import { isOk, type Term } from "../objects/wire/replica.ts";
 import { Log } from "../tests/_support.ts";
 import type { SchemaFault } from "./_contents.ts";
@@ -130,9 +131,11 @@ const SCHEMA_FAULTS: readonly SchemaFault[] = [
 ];
 
 for (const fault of SCHEMA_FAULTS) {
-  Deno.test(`the simulation finds a database that ${fault}`, async () => {
-    await assertFound({ SharedLease, fault });
-  });
+  Deno.test(
+    faultTest(`the simulation finds a database that ${fault}`, async () => {
+      await assertFound({ SharedLease, fault });
+    }),
+  );
 }
 
 const MUTATIONS: Readonly<Record<string, [code: string, fault: string]>> = {
@@ -153,11 +156,12 @@ const MUTATIONS: Readonly<Record<string, [code: string, fault: string]>> = {
 };
 
 for (const [name, [code, fault]] of Object.entries(MUTATIONS)) {
-  Deno.test(`the simulation finds a lease that ${name}`, async () => {
-    const mutant = await importMutant(
-      { folder: "../../database/", file: "shared_lease.ts", code, fault },
-      "shared_lease.ts",
-    );
-    await assertFound({ SharedLease, ...mutant });
-  });
+  Deno.test(mutantTest(
+    `the simulation finds a lease that ${name}`,
+    { folder: "../../database/", file: "shared_lease.ts", code, fault },
+    ["shared_lease.ts"],
+    async (mutant) => {
+      await assertFound({ SharedLease, ...mutant });
+    },
+  ));
 }

@@ -1,8 +1,9 @@
 /** The simulation of failovers and restores of a database, and the faults that it must find. `SEEDS=1000` runs many seeds. */
 import { assertRejects } from "@std/assert";
+import { faultTest } from "../../tools/_depth.ts";
 import { testSeeds } from "../../tests/harness/seeds.ts";
 import { coordination } from "../coordination/coordination.ts";
-import { importMutant, type Mutation } from "../coordination/tests/_mutant.ts";
+import { mutantTest, type Mutation } from "../coordination/tests/_mutant.ts";
 import { KeyedObject } from "../objects/api/keyed_object.ts";
 import { internalObjects } from "../objects/objects.ts";
 import type { SchemaFault } from "./_contents.ts";
@@ -45,13 +46,15 @@ const SCHEMA_FAULTS: readonly (readonly [SchemaFault, finding: string])[] = [
 ];
 
 for (const [fault, finding] of SCHEMA_FAULTS) {
-  Deno.test(`the simulation finds a database that ${fault}`, async () => {
-    await assertRejects(
-      () => run({ ...PARTS, fault }, 1, MISSES),
-      Error,
-      finding,
-    );
-  });
+  Deno.test(
+    faultTest(`the simulation finds a database that ${fault}`, async () => {
+      await assertRejects(
+        () => run({ ...PARTS, fault }, 1, MISSES),
+        Error,
+        finding,
+      );
+    }),
+  );
 }
 
 const COORDINATION = { folder: "../", modules: ["coordination.ts"] };
@@ -121,8 +124,13 @@ const MUTATIONS: Readonly<
 for (
   const [name, { modules, finding, ...mutation }] of Object.entries(MUTATIONS)
 ) {
-  Deno.test(`the simulation finds ${name}`, async () => {
-    const parts = { ...PARTS, ...await importMutant(mutation, ...modules) };
-    await assertRejects(() => run(parts, 1, MISSES), Error, finding);
-  });
+  Deno.test(mutantTest(
+    `the simulation finds ${name}`,
+    mutation,
+    modules,
+    async (mutant) => {
+      const parts = { ...PARTS, ...mutant };
+      await assertRejects(() => run(parts, 1, MISSES), Error, finding);
+    },
+  ));
 }

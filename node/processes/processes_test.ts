@@ -3,7 +3,7 @@ import { assert, assertEquals, assertRejects } from "@std/assert";
 import { pathRouter } from "@devts/routing/path";
 import { type VirtualMachine, VirtualNetwork } from "@devts/routing/testing";
 import type { Scope } from "../behaviours/scope.ts";
-import { importMutant, type Mutation } from "../coordination/tests/_mutant.ts";
+import { mutantTest, type Mutation } from "../coordination/tests/_mutant.ts";
 import { MemoryDatabase } from "../database/_memory.ts";
 import { connectionOf, databaseStorage } from "../database/connection.ts";
 import { Node } from "../node.ts";
@@ -422,18 +422,22 @@ const RULES: Readonly<Record<string, readonly [Check, ...Fault]>> = {
 };
 
 for (const [name, [check, file, code, fault]] of Object.entries(RULES)) {
-  Deno.test(`${name}, and the test finds it if not`, async () => {
-    await check(new World(processesOf));
-    const mutation: Mutation = {
-      file,
-      code,
-      fault,
-      folder: "../../processes/",
-    };
-    const parts = await importMutant(mutation, "processes.ts");
-    assert(hasProcesses(parts));
-    await assertRejects(() => check(new World(parts.processesOf)));
-  });
+  Deno.test(name, () => check(new World(processesOf)));
+  const mutation: Mutation = {
+    file,
+    code,
+    fault,
+    folder: "../../processes/",
+  };
+  Deno.test(mutantTest(
+    `the test finds a broken rule: ${name}`,
+    mutation,
+    ["processes.ts"],
+    async (parts) => {
+      assert(hasProcesses(parts));
+      await assertRejects(() => check(new World(parts.processesOf)));
+    },
+  ));
 }
 
 function hasProcesses(

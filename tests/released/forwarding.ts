@@ -90,7 +90,8 @@ export async function forwardToThisCheckout(release: Tree): Promise<void> {
   }
   await Deno.writeTextFile(
     new URL(MUTANTS, release.root),
-    `export async function importMutant() { throw new Error("${NO_MUTANT}"); }`,
+    `export async function importMutant() { throw new Error("${NO_MUTANT}"); }
+    export const mutantTest = (name) => ({ name, fn: importMutant });`,
   );
   const scopes = { [ROOT.href]: await importMapOf(ours, release.root) };
   for await (const file of filesUnder(release.root, "deno.json")) {

@@ -23,6 +23,28 @@ export function publicTests(release: Tree): string[] {
   ).sort();
 }
 
+/**
+ * Returns true if this checkout has all the code of a test file and of its support files, so that it already runs as
+ * ours. Imports may differ, and ours may have further tests and functions.
+ */
+export function isUnchanged(test: string, release: Tree, ours: Tree): boolean {
+  const files = new Set([test]);
+  // The loop also visits the support files that it adds.
+  for (const file of files) {
+    if (!blocksOf(release, file).isSubsetOf(blocksOf(ours, file))) return false;
+    for (const path of importsOf(release, file)) {
+      if (!isProduct(path) && path !== MUTANTS) files.add(path);
+    }
+  }
+  return true;
+}
+
+/** Returns the code of a file without its imports, split at the empty lines of the top level. */
+function blocksOf({ sources }: Tree, file: string): Set<string> {
+  const code = sources.get(file)?.replace(/^import [^;]*;\n/gm, "");
+  return new Set(code?.trim().split(/\n\n+(?=\S)/));
+}
+
 function isPublic(release: Tree, test: string): boolean {
   const isInternal = (path: string): boolean =>
     isProduct(path) && entryOf(release, path) === null;

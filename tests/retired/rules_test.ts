@@ -21,7 +21,7 @@ import {
   inventoryOf,
 } from "../../node/objects/tests/_internals.ts";
 import {
-  importMutant,
+  mutantTest,
   type Mutation,
 } from "../../node/coordination/tests/_mutant.ts";
 import { Log } from "../../node/tests/_support.ts";
@@ -303,17 +303,18 @@ const RULES: Readonly<
 };
 
 for (const [rule, { check, ...fault }] of Object.entries(RULES)) {
-  Deno.test(rule, async () => {
-    await check(new World());
-    const folder = "../../objects/inventory/";
-    // The copies have the same exports.
-    const parts = await importMutant(
-      { ...fault, folder },
-      "client.ts",
-      "service.ts",
-    ) as typeof PARTS;
-    await assertRejects(() => check(new World(parts)), AssertionError);
-  });
+  Deno.test(rule, () => check(new World()));
+  const folder = "../../objects/inventory/";
+  Deno.test(mutantTest(
+    `the test finds a broken rule: ${rule}`,
+    { ...fault, folder },
+    ["client.ts", "service.ts"],
+    async (mutant) => {
+      // The copies have the same exports.
+      const parts = mutant as typeof PARTS;
+      await assertRejects(() => check(new World(parts)), AssertionError);
+    },
+  ));
 }
 
 Deno.test("an unused feature is reported until a repeated deletion has reached all replicas, and its name is then free", async () => {

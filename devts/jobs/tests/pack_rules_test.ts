@@ -4,7 +4,7 @@ import type { Scope } from "@devts/node";
 import { KeyedObject, type Remote } from "@devts/node/objects";
 import { singleObject } from "@devts/node/objects/factories/internal";
 import {
-  importMutant,
+  mutantTest,
   type Mutation,
 } from "../../../node/coordination/tests/_mutant.ts";
 import { jobsWith } from "../jobs.ts";
@@ -263,14 +263,18 @@ const RULES: Readonly<
 };
 
 for (const [name, [check, fault]] of Object.entries(RULES)) {
-  Deno.test(`${name}, and the test finds it if not`, async () => {
-    await check((...args) => start(jobsWith, ...args));
-    const folder = "../../../devts/jobs/";
-    const mutant = await importMutant({ ...fault, folder }, "jobs.ts");
-    // The same module, with one change.
-    const create = mutant.jobsWith as typeof jobsWith;
-    await assertRejects(() => check((...args) => start(create, ...args)));
-  });
+  Deno.test(name, () => check((...args) => start(jobsWith, ...args)));
+  const folder = "../../../devts/jobs/";
+  Deno.test(mutantTest(
+    `the test finds a broken rule: ${name}`,
+    { ...fault, folder },
+    ["jobs.ts"],
+    async (mutant) => {
+      // The same module, with one change.
+      const create = mutant.jobsWith as typeof jobsWith;
+      await assertRejects(() => check((...args) => start(create, ...args)));
+    },
+  ));
 }
 
 Deno.test("plain jobs get no pack if other jobs divide them into too many runs", async () => {

@@ -2,7 +2,7 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { testSeeds } from "../../../tests/harness/seeds.ts";
 import {
-  importMutant,
+  mutantTest,
   type Mutation,
 } from "../../../node/coordination/tests/_mutant.ts";
 import { jobsWith } from "../jobs.ts";
@@ -149,21 +149,25 @@ const RULES: Record<string, readonly [Check, Sizes, Mutation]> = {
 };
 
 for (const [name, [check, sizes, fault]] of Object.entries(RULES)) {
-  Deno.test(`${name}, and the test finds it if not`, async () => {
-    async function checkWith(create: typeof jobsWith): Promise<void> {
-      const scene = new Scene({ jobsWith: create, sizes }, FAIR);
-      await scene.startServer();
-      await check(scene);
-      assertEquals(scene.isLong, sizes !== SIZES);
-    }
-    await checkWith(jobsWith);
-    const mutant = await importMutant({
+  const checkWith = async (create: typeof jobsWith): Promise<void> => {
+    const scene = new Scene({ jobsWith: create, sizes }, FAIR);
+    await scene.startServer();
+    await check(scene);
+    assertEquals(scene.isLong, sizes !== SIZES);
+  };
+  Deno.test(name, () => checkWith(jobsWith));
+  Deno.test(mutantTest(
+    `the test finds a broken rule: ${name}`,
+    {
       ...fault,
       folder: "../../../devts/jobs/",
-    }, "jobs.ts");
-    // The same module, with one change.
-    await assertRejects(() => checkWith(mutant.jobsWith as typeof jobsWith));
-  });
+    },
+    ["jobs.ts"],
+    async (mutant) => {
+      // The same module, with one change.
+      await assertRejects(() => checkWith(mutant.jobsWith as typeof jobsWith));
+    },
+  ));
 }
 
 Deno.test("a group needs fair, and is a short text", async () => {

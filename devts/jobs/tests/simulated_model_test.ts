@@ -6,7 +6,7 @@ import {
   testSeeds,
 } from "../../../tests/harness/seeds.ts";
 import {
-  importMutant,
+  mutantTest,
   type Mutation,
 } from "../../../node/coordination/tests/_mutant.ts";
 import { jobsWith } from "../jobs.ts";
@@ -177,18 +177,22 @@ const FAULTS: Readonly<Record<string, readonly [number, Mutation, Sizes?]>> = {
 };
 
 for (const [name, [first, fault, sizes = TINY]] of Object.entries(FAULTS)) {
-  Deno.test(`the simulation finds ${name}`, async () => {
-    const folder = "../../../devts/jobs/";
-    const mutant = await importMutant({ ...fault, folder }, "jobs.ts");
-    // The same module, with one change.
-    const parts = { jobsWith: mutant.jobsWith as typeof jobsWith, sizes };
-    const passes = (seed: number): Promise<boolean> =>
-      runQueue(parts, seed).then(
-        () => true,
-        () => false,
-      );
-    for (let seed = first; await passes(seed);) {
-      assert(++seed < first + MISSES, `${MISSES} seeds have not found it`);
-    }
-  });
+  const folder = "../../../devts/jobs/";
+  Deno.test(mutantTest(
+    `the simulation finds ${name}`,
+    { ...fault, folder },
+    ["jobs.ts"],
+    async (mutant) => {
+      // The same module, with one change.
+      const parts = { jobsWith: mutant.jobsWith as typeof jobsWith, sizes };
+      const passes = (seed: number): Promise<boolean> =>
+        runQueue(parts, seed).then(
+          () => true,
+          () => false,
+        );
+      for (let seed = first; await passes(seed);) {
+        assert(++seed < first + MISSES, `${MISSES} seeds have not found it`);
+      }
+    },
+  ));
 }

@@ -2,7 +2,7 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { seededRandom, VirtualClock } from "@devts/routing/testing";
 import { testSeeds } from "../../../tests/harness/seeds.ts";
-import { importMutant } from "../../../node/coordination/tests/_mutant.ts";
+import { mutantTest } from "../../../node/coordination/tests/_mutant.ts";
 import { type Fate, MemoryRelay } from "./_memory_store.ts";
 import { Inbox } from "./inbox.ts";
 import { bodyOf, writePacket } from "./segments.ts";
@@ -257,15 +257,18 @@ const RULES: Readonly<
 for (const [rule, [check, file, code, fault]] of Object.entries(RULES)) {
   Deno.test(`rule ${rule}`, async () => {
     await check(await pairOf(Inbox));
-    const folder = "../../../devts/postgres/relay/";
-    const mutant = await importMutant(
-      { file, code, fault, folder },
-      "inbox.ts",
-    );
-    // It is a copy of that class.
-    const pair = await pairOf(mutant.Inbox as typeof Inbox);
-    await assertRejects(() => check(pair), "the planted fault is not found");
   });
+  const folder = "../../../devts/postgres/relay/";
+  Deno.test(mutantTest(
+    `the test finds a broken rule ${rule}`,
+    { file, code, fault, folder },
+    ["inbox.ts"],
+    async (mutant) => {
+      // It is a copy of that class.
+      const pair = await pairOf(mutant.Inbox as typeof Inbox);
+      await assertRejects(() => check(pair), "the planted fault is not found");
+    },
+  ));
 }
 
 testSeeds(

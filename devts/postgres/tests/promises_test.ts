@@ -8,7 +8,7 @@ import postgresJs from "postgres";
 import { createNode } from "@devts/devts";
 import { systemClock } from "@devts/routing/clock";
 import { nextTurn, propertiesOf } from "@devts/node/internal";
-import { importMutant } from "../../../node/coordination/tests/_mutant.ts";
+import { mutantTest } from "../../../node/coordination/tests/_mutant.ts";
 import { eventually, Log } from "../../../node/tests/_support.ts";
 import { jobs } from "../../jobs/mod.ts";
 import { prismaClient, type PrismaTransaction } from "../_prisma.ts";
@@ -230,23 +230,24 @@ Deno.test({
   async fn(test) {
     await using server = await Postgres.start();
     for (const [name, scenario, file, code, fault] of FAULTS) {
-      await test.step(`${name}: ${code}`, async () => {
-        const folder = "../../../devts/postgres/";
-        const mutant = await importMutant(
-          { file, code, fault, folder },
-          "./mod.ts",
-        );
-        // It is a copy of that function.
-        const faulty = mutant.postgres as typeof postgres;
-        const trial = await Trial.start({
-          name,
-          connect: ALL[name],
-          url: server.url,
-          postgres: faulty,
-        });
-        await assertRejects(() => check(trial, scenario), AssertionError)
-          .finally(() => trial.close());
-      });
+      const folder = "../../../devts/postgres/";
+      await test.step(mutantTest(
+        `${name}: ${code}`,
+        { file, code, fault, folder },
+        ["./mod.ts"],
+        async (mutant) => {
+          // It is a copy of that function.
+          const faulty = mutant.postgres as typeof postgres;
+          const trial = await Trial.start({
+            name,
+            connect: ALL[name],
+            url: server.url,
+            postgres: faulty,
+          });
+          await assertRejects(() => check(trial, scenario), AssertionError)
+            .finally(() => trial.close());
+        },
+      ));
     }
   },
 });

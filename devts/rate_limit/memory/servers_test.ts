@@ -10,7 +10,7 @@ import {
 } from "@devts/routing/testing";
 import { testSeeds } from "../../../tests/harness/seeds.ts";
 import {
-  importMutant,
+  mutantTest,
   type Mutation,
 } from "../../../node/coordination/tests/_mutant.ts";
 import { GUEST, protocolWithGuest } from "../../../node/tests/_guests.ts";
@@ -268,20 +268,21 @@ const FAULTS: readonly [Omit<Mutation, "folder">, typeof deploy][] = [
 ];
 
 for (const [mutation, scenario] of FAULTS) {
-  Deno.test(`the test finds ${mutation.fault} in place of ${mutation.code}`, async () => {
-    const folder = "../../../devts/rate_limit/";
-    const { rateLimit: create } = await importMutant(
-      { ...mutation, folder },
-      "mod.ts",
-    );
-    assert(isFactory(create));
-    const run = async (): Promise<void> => {
-      for (let seed = 1; seed < 6; seed++) {
-        await scenario(new Cluster(seed, create));
-      }
-    };
-    await assertRejects(run, Error, "forgot calls");
-  });
+  const folder = "../../../devts/rate_limit/";
+  Deno.test(mutantTest(
+    `the test finds ${mutation.fault} in place of ${mutation.code}`,
+    { ...mutation, folder },
+    ["mod.ts"],
+    async ({ rateLimit: create }) => {
+      assert(isFactory(create));
+      const run = async (): Promise<void> => {
+        for (let seed = 1; seed < 6; seed++) {
+          await scenario(new Cluster(seed, create));
+        }
+      };
+      await assertRejects(run, Error, "forgot calls");
+    },
+  ));
 }
 
 function isFactory(value: unknown): value is typeof rateLimit {

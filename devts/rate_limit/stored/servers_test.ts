@@ -10,7 +10,7 @@ import {
 } from "@devts/routing/testing";
 import { testSeeds } from "../../../tests/harness/seeds.ts";
 import {
-  importMutant,
+  mutantTest,
   type Mutation,
 } from "../../../node/coordination/tests/_mutant.ts";
 import { type RateLimit, rateLimit } from "../mod.ts";
@@ -109,21 +109,25 @@ testSeeds(
 );
 
 for (const { code, fault } of FAULTS) {
-  Deno.test(`the test finds ${fault} in place of ${code}`, async () => {
-    const folder = "../../../devts/rate_limit/";
-    const mutation = { file: "count.ts", code, fault, folder };
-    const parts = await importMutant(mutation, "mod.ts");
-    assert(hasLimit(parts));
-    await assertRejects(
-      async () => {
-        for (let seed = 1; seed <= 20; seed++) {
-          await check(parts.rateLimit, seed);
-        }
-      },
-      Error,
-      "calls from",
-    );
-  });
+  const folder = "../../../devts/rate_limit/";
+  const mutation = { file: "count.ts", code, fault, folder };
+  Deno.test(mutantTest(
+    `the test finds ${fault} in place of ${code}`,
+    mutation,
+    ["mod.ts"],
+    async (parts) => {
+      assert(hasLimit(parts));
+      await assertRejects(
+        async () => {
+          for (let seed = 1; seed <= 20; seed++) {
+            await check(parts.rateLimit, seed);
+          }
+        },
+        Error,
+        "calls from",
+      );
+    },
+  ));
 }
 
 function hasLimit(

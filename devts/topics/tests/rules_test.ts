@@ -7,7 +7,7 @@ import {
   assertThrows,
 } from "@std/assert";
 import {
-  importMutant,
+  mutantTest,
   type Mutation,
 } from "../../../node/coordination/tests/_mutant.ts";
 import { segmentsOf } from "../../../node/objects/tests/_owner_parts.ts";
@@ -715,22 +715,17 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
 const REAL: Parts = { topic, headClass, segmentsOf };
 
 for (const [name, [check, mutation]] of Object.entries(RULES)) {
-  Deno.test(`${name}, and the test finds it if not`, async () => {
-    await check(REAL);
-    const mutant = mutation.file === "segments.ts"
-      ? await importMutant(
-        { ...mutation, folder: "../../objects/owner/" },
-        "segments.ts",
-      )
-      : await importMutant(
-        {
-          ...mutation,
-          folder: "../../../devts/",
-          only: ["work/attempts/", "topics/"],
-        },
-        "topic.ts",
-        "head.ts",
-      );
-    await assertRejects(() => check({ ...REAL, ...mutant }));
-  });
+  Deno.test(name, () => check(REAL));
+  const isOfObjects = mutation.file === "segments.ts";
+  const place = isOfObjects
+    ? { folder: "../../objects/owner/" }
+    : { folder: "../../../devts/", only: ["work/attempts/", "topics/"] };
+  Deno.test(mutantTest(
+    `the test finds a broken rule: ${name}`,
+    { ...mutation, ...place },
+    isOfObjects ? ["segments.ts"] : ["topic.ts", "head.ts"],
+    async (mutant) => {
+      await assertRejects(() => check({ ...REAL, ...mutant }));
+    },
+  ));
 }

@@ -6,6 +6,11 @@ import {
   assertMatch,
   assertRejects,
 } from "@std/assert";
+import {
+  type Mutant,
+  mutantTest,
+  type Mutation,
+} from "../../../node/coordination/tests/_mutant.ts";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { MemoryFile } from "../../backup/_memory_file.ts";
@@ -537,8 +542,16 @@ export interface WorkSubject {
   readonly feature: Feature;
   /** The promises that the feature does not make, by the reason. */
   readonly differs?: Readonly<Record<string, readonly PromiseName[]>>;
-  /** Copies of the feature with a planted fault, each with the promise that must find it. */
-  readonly faults: readonly (readonly [PromiseName, () => Promise<Feature>])[];
+  readonly faults: readonly PlantedFault[];
+}
+
+/** A copy of a feature with a fault. */
+export interface PlantedFault {
+  /** The promise that must find it. */
+  readonly name: PromiseName;
+  readonly mutation: Mutation;
+  readonly modules: readonly string[];
+  featureOf(parts: Mutant): Feature;
 }
 
 /** Registers the tests of all promises for a feature. */
@@ -552,10 +565,15 @@ export function testWork(
       Deno.test(`${title}: ${name}`, () => check(feature));
     }
   }
-  for (const [i, [name, plant]] of faults.entries()) {
-    Deno.test(`${title}: planted fault ${i + 1} breaks "${name}"`, async () => {
-      const broken = await plant();
-      await assertRejects(() => PROMISES[name](broken));
-    });
+  for (const [i, { name, mutation, modules, featureOf }] of faults.entries()) {
+    Deno.test(mutantTest(
+      `${title}: planted fault ${i + 1} breaks "${name}"`,
+      mutation,
+      modules,
+      async (parts) => {
+        const broken = featureOf(parts);
+        await assertRejects(() => PROMISES[name](broken));
+      },
+    ));
   }
 }

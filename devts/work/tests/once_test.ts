@@ -19,8 +19,9 @@ import {
   type EffectRequest,
   repeatsOf,
 } from "@devts/node/internal";
-import { importMutant } from "../../../node/coordination/tests/_mutant.ts";
+import { mutantTest } from "../../../node/coordination/tests/_mutant.ts";
 import { eventually, Log } from "../../../node/tests/_support.ts";
+import { faultTest, type Test } from "../../../tools/_depth.ts";
 import { metricsOf } from "../../inspect/metrics.ts";
 import { pieceOf as pieceOfJob } from "../../jobs/identity.ts";
 import { type Once, PermanentError, RetryLater } from "../../jobs/mod.ts";
@@ -1269,32 +1270,44 @@ async function sellThree(
 
 const FOLDERS = { jobs: "jobs", topic: "topics", workflow: "workflows" };
 
-/** Returns the parts with a fault in a module. */
-async function partsWith(
-  [code, fault, part, file]: Extract<Fault, { length: 4 }>,
-): Promise<Parts> {
+/** Returns the step in which the check of a rule must find a fault. */
+function stepOf(
+  server: Postgres,
+  rule: Rule,
+  [code, fault, part, file]: Fault,
+): Test {
+  const name = `  finds a fault in: ${code}`;
+  const finds = (parts: Parts, schema?: string) =>
+    assertRejects(() => check(server, rule, parts, schema), AssertionError);
+  if (part === undefined || file === undefined) {
+    const pieces = migrationSql("planted").split(code);
+    // Each migration repeats the operations of earlier ones.
+    if (pieces.length < 2) throw new Error(`The schema lacks ${code}`);
+    return faultTest(name, async () => {
+      await sql(
+        server.url,
+        `drop schema if exists planted cascade; ${pieces.join(fault)}`,
+      );
+      await finds(REAL, "planted");
+    });
+  }
   const only = part === "postgres"
     ? ["postgres/"]
     : [`${FOLDERS[part]}/`, "work/"];
-  const mutant = await importMutant(
+  return mutantTest(
+    name,
     { code, fault, file, folder: "../../../devts/", only },
-    part === "postgres" ? "postgres/mod.ts" : `${part}.ts`,
+    [part === "postgres" ? "postgres/mod.ts" : `${part}.ts`],
+    (mutant) => finds({ ...REAL, [part]: mutant[part] }),
   );
-  return { ...REAL, [part]: mutant[part] };
 }
 
-async function check(server: Postgres, rule: Rule, fault?: Fault) {
-  const schema = fault?.length === 2 ? "planted" : "devts";
-  if (fault?.length === 2) {
-    const parts = migrationSql(schema).split(fault[0]);
-    // Each migration repeats the operations of earlier ones.
-    if (parts.length < 2) throw new Error(`The schema lacks ${fault[0]}`);
-    await sql(
-      server.url,
-      `drop schema if exists planted cascade; ${parts.join(fault[1])}`,
-    );
-  }
-  const parts = fault?.length === 4 ? await partsWith(fault) : REAL;
+async function check(
+  server: Postgres,
+  rule: Rule,
+  parts: Parts = REAL,
+  schema = "devts",
+) {
   await using address = await DatabaseAddress.of(server);
   await using shop = new Shop(parts, server, address.url, schema);
   await rule.check(await shop.start(), address);
@@ -1308,9 +1321,7 @@ Deno.test({
     for (const [name, rule] of Object.entries(RULES)) {
       await test.step(name, () => check(server, rule));
       for (const fault of rule.faults ?? []) {
-        await test.step(`  finds a fault in: ${fault[0]}`, async () => {
-          await assertRejects(() => check(server, rule, fault), AssertionError);
-        });
+        await test.step(stepOf(server, rule, fault));
       }
     }
 

@@ -1,12 +1,11 @@
 /** Runs the shared promises for each feature. */
 import { assert, assertEquals, assertLess, assertMatch } from "@std/assert";
 import * as objectParts from "@devts/node/objects";
-import { importMutant } from "../../../node/coordination/tests/_mutant.ts";
 import { define, mount } from "../../define/mod.ts";
 import { type Jobs, jobs } from "../../jobs/mod.ts";
 import { topic } from "../../topics/mod.ts";
 import { workflow } from "../../workflows/mod.ts";
-import { type PromiseName, testWork } from "./_suite.ts";
+import { type PlantedFault, type PromiseName, testWork } from "./_suite.ts";
 import { type Feature, type Handle, type Handler, World } from "./_world.ts";
 
 function queueOf(create: typeof jobs): Feature {
@@ -126,20 +125,18 @@ function plantedIn<F>(
   entry: string,
   featureOf: (create: F) => Feature,
   faults: readonly Fault[],
-): (readonly [PromiseName, () => Promise<Feature>])[] {
-  const only = [folder, "work/attempts/", "work/workers/"];
-  return faults.map(([name, file, code, fault]) => [name, async () => {
-    const parts = await importMutant({
-      file,
-      code,
-      fault,
-      folder: "../../../devts/",
-      only: only.toReversed(),
-    }, `${entry}.ts`);
-    assert(typeof parts[entry] === "function");
-    // It is a copy of the module whose type the caller names.
-    return featureOf(parts[entry] as F);
-  }]);
+): PlantedFault[] {
+  const only = ["work/workers/", "work/attempts/", folder];
+  return faults.map(([name, file, code, fault]) => ({
+    name,
+    mutation: { file, code, fault, folder: "../../../devts/", only },
+    modules: [`${entry}.ts`],
+    featureOf(parts) {
+      assert(typeof parts[entry] === "function");
+      // It is a copy of the module whose type the caller names.
+      return featureOf(parts[entry] as F);
+    },
+  }));
 }
 
 const OF_WORKERS: readonly Fault[] = [
@@ -310,14 +307,12 @@ testWork("alarms", {
         "RetryLater postpones it, and is no attempt",
       ],
   },
-  faults: ALARM_FAULTS.map(([name, file, code, fault]) => [name, async () => {
-    const parts = await importMutant(
-      { file, code, fault, folder: "../../objects/" },
-      "objects.ts",
-      "keyed_object.ts",
-    );
-    return alarmOf({ ...objectParts, ...parts });
-  }]),
+  faults: ALARM_FAULTS.map(([name, file, code, fault]) => ({
+    name,
+    mutation: { file, code, fault, folder: "../../objects/" },
+    modules: ["objects.ts", "keyed_object.ts"],
+    featureOf: (parts) => alarmOf({ ...objectParts, ...parts }),
+  })),
 });
 
 Deno.test("alarms: one that crashes servers is logged, and a new alarm ends its pause", async () => {

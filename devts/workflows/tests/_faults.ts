@@ -1,6 +1,6 @@
 /** Tests a rule with a scenario, and the scenario with a planted fault. */
 import { AssertionError, assertRejects } from "@std/assert";
-import { importMutant } from "../../../node/coordination/tests/_mutant.ts";
+import { mutantTest } from "../../../node/coordination/tests/_mutant.ts";
 import type { workflowWith } from "../workflow.ts";
 import { Lab } from "./_lab.ts";
 
@@ -13,17 +13,21 @@ interface Fault {
   readonly fault: string;
 }
 
-/** Defines a test that the scenario passes, and that one of its assertions fails with the fault. */
+/** Defines two tests: that the scenario passes, and that one of its assertions fails with the fault. */
 export function testRule(name: string, scenario: Scenario, fault: Fault): void {
   Deno.test(name, async () => {
-    {
-      await using lab = new Lab();
-      await scenario(lab);
-    }
-    const folder = "../../../devts/workflows/";
-    const mutant = await importMutant({ ...fault, folder }, "workflow.ts");
-    // It is a copy of that module.
-    await using lab = new Lab(mutant.workflowWith as typeof workflowWith);
-    await assertRejects(() => scenario(lab), AssertionError);
+    await using lab = new Lab();
+    await scenario(lab);
   });
+  const folder = "../../../devts/workflows/";
+  Deno.test(mutantTest(
+    `the test finds a broken rule: ${name}`,
+    { ...fault, folder },
+    ["workflow.ts"],
+    async (mutant) => {
+      // It is a copy of that module.
+      await using lab = new Lab(mutant.workflowWith as typeof workflowWith);
+      await assertRejects(() => scenario(lab), AssertionError);
+    },
+  ));
 }

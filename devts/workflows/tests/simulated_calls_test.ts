@@ -1,7 +1,7 @@
 /** `step.call` and `publish` in virtual time, with faults. The test runs a few seeds; `SEEDS=1000` runs many. */
 import { assertMatch, assertRejects } from "@std/assert";
 import { testSeeds } from "../../../tests/harness/seeds.ts";
-import { importMutant } from "../../../node/coordination/tests/_mutant.ts";
+import { mutantTest } from "../../../node/coordination/tests/_mutant.ts";
 import { LENIENT, SAFE } from "../rule_sets.ts";
 import { Runner } from "../run/runner.ts";
 import { workflowWith } from "../workflow.ts";
@@ -133,19 +133,19 @@ const RULES: Readonly<
 for (
   const [rule, [file, code, fault, kind, symptom]] of Object.entries(RULES)
 ) {
-  Deno.test(`the simulation finds a fault in rule ${rule}`, async () => {
-    const folder = "../../../devts/workflows/";
-    const { workflowWith, Runner } = await importMutant(
-      { file, code, fault, folder },
-      "workflow.ts",
-      "runner.ts",
-    );
-    // They are copies of those modules.
-    const modules = { workflowWith, Runner } as Modules;
-    const { message } = await assertRejects(
-      () => simulateFamilies(modules, 2, kind),
-      Error,
-    );
-    assertMatch(message, symptom);
-  });
+  const folder = "../../../devts/workflows/";
+  Deno.test(mutantTest(
+    `the simulation finds a fault in rule ${rule}`,
+    { file, code, fault, folder },
+    ["workflow.ts", "runner.ts"],
+    async ({ workflowWith, Runner }) => {
+      // They are copies of those modules.
+      const modules = { workflowWith, Runner } as Modules;
+      const { message } = await assertRejects(
+        () => simulateFamilies(modules, 2, kind),
+        Error,
+      );
+      assertMatch(message, symptom);
+    },
+  ));
 }

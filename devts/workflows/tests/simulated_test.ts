@@ -1,7 +1,7 @@
 /** Workflows in virtual time, with faults. The test runs a few seeds; `SEEDS=1000` runs many. */
 import { assertMatch } from "@std/assert";
 import { testSeeds } from "../../../tests/harness/seeds.ts";
-import { importMutant } from "../../../node/coordination/tests/_mutant.ts";
+import { mutantTest } from "../../../node/coordination/tests/_mutant.ts";
 import { workflowWith } from "../workflow.ts";
 import { type Script, simulate } from "./_simulation.ts";
 
@@ -291,21 +291,25 @@ const RULES: Readonly<
 for (
   const [rule, [file, code, fault, expected, script]] of Object.entries(RULES)
 ) {
-  Deno.test(`the simulation finds a fault in rule ${rule}`, async () => {
-    const folder = "../../../devts/workflows/";
-    const mutant = await importMutant(
-      { file, code, fault, folder },
-      "workflow.ts",
-    );
-    // It is a copy of that module.
-    const create = mutant.workflowWith as typeof workflowWith;
-    const found: string[] = [];
-    // A fault can also have other symptoms.
-    while (found.length < SEARCH && !expected.test(found.at(-1) ?? "")) {
-      found.push(
-        await simulate(create, found.length + 1, script).then(() => "", String),
-      );
-    }
-    assertMatch(found.join("\n"), expected);
-  });
+  const folder = "../../../devts/workflows/";
+  Deno.test(mutantTest(
+    `the simulation finds a fault in rule ${rule}`,
+    { file, code, fault, folder },
+    ["workflow.ts"],
+    async (mutant) => {
+      // It is a copy of that module.
+      const create = mutant.workflowWith as typeof workflowWith;
+      const found: string[] = [];
+      // A fault can also have other symptoms.
+      while (found.length < SEARCH && !expected.test(found.at(-1) ?? "")) {
+        found.push(
+          await simulate(create, found.length + 1, script).then(
+            () => "",
+            String,
+          ),
+        );
+      }
+      assertMatch(found.join("\n"), expected);
+    },
+  ));
 }

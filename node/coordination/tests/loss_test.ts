@@ -11,7 +11,7 @@ import {
   encodeVoteAnswer,
 } from "../wire/voter_messages.ts";
 import { MachineRun, passTime } from "./_machine.ts";
-import { importMutant, type Mutation } from "./_mutant.ts";
+import { mutantTest, type Mutation } from "./_mutant.ts";
 import { hasVoters, type VoterParts } from "./_voters.ts";
 import { Ballots } from "../paxos/ballots.ts";
 import { newCounts } from "../counters.ts";
@@ -317,9 +317,13 @@ async function search(parts: VoterParts): Promise<void> {
 }
 
 for (const [rule, { run, ...fault }] of Object.entries(FAULTS)) {
-  Deno.test(`the scenarios of lost disks find a broken rule: ${rule}`, async () => {
-    const parts = await importMutant(fault, "voters.ts");
-    assert(hasVoters(parts));
-    await assertRejects(() => run(parts), Error, "Values are not equal");
-  });
+  Deno.test(mutantTest(
+    `the scenarios of lost disks find a broken rule: ${rule}`,
+    fault,
+    ["voters.ts"],
+    async (parts) => {
+      assert(hasVoters(parts));
+      await assertRejects(() => run(parts), Error, "Values are not equal");
+    },
+  ));
 }

@@ -12,7 +12,7 @@ import {
   type PlantedFault,
   VOTER_FAULTS,
 } from "./_faults.ts";
-import { importMutant } from "./_mutant.ts";
+import { mutantTest } from "./_mutant.ts";
 import { type LeaseParts, runLeases } from "./_leases.ts";
 import { hasVoters, runVoters } from "./_voters.ts";
 import { VoterRegisters } from "../paxos/voters.ts";
@@ -72,27 +72,39 @@ async function find(
 }
 
 for (const [rule, fault] of Object.entries(LEASE_FAULTS)) {
-  Deno.test(`the simulation of locks finds a broken rule: ${rule}`, async () => {
-    const parts = await importMutant(fault, "locks.ts", "errors.ts");
-    assert(hasLocks(parts));
-    await find(fault, (seed) => runLeases(parts, seed));
-  });
+  Deno.test(mutantTest(
+    `the simulation of locks finds a broken rule: ${rule}`,
+    fault,
+    ["locks.ts", "errors.ts"],
+    async (parts) => {
+      assert(hasLocks(parts));
+      await find(fault, (seed) => runLeases(parts, seed));
+    },
+  ));
 }
 
 for (const [rule, fault] of Object.entries(VOTER_FAULTS)) {
-  Deno.test(`the simulation of voters finds a broken rule: ${rule}`, async () => {
-    const parts = await importMutant(fault, "voters.ts");
-    assert(hasVoters(parts));
-    await find(fault, (seed) => runVoters(parts, seed));
-  });
+  Deno.test(mutantTest(
+    `the simulation of voters finds a broken rule: ${rule}`,
+    fault,
+    ["voters.ts"],
+    async (parts) => {
+      assert(hasVoters(parts));
+      await find(fault, (seed) => runVoters(parts, seed));
+    },
+  ));
 }
 
 for (const [rule, fault] of Object.entries(GROWTH_FAULTS)) {
-  Deno.test(`the simulation of more voters finds a broken rule: ${rule}`, async () => {
-    const parts = await importMutant(fault, "voters.ts");
-    assert(hasVoters(parts));
-    await find(fault, (seed) => runVoters(parts, seed, { grows: true }));
-  });
+  Deno.test(mutantTest(
+    `the simulation of more voters finds a broken rule: ${rule}`,
+    fault,
+    ["voters.ts"],
+    async (parts) => {
+      assert(hasVoters(parts));
+      await find(fault, (seed) => runVoters(parts, seed, { grows: true }));
+    },
+  ));
 }
 
 function hasLocks(module: object): module is LeaseParts {

@@ -1,10 +1,7 @@
 /** The rules of backups and restores of large keys, each with a planted fault that its test must find. */
 import { msgpackr } from "@devts/protocol/msgpackr";
 import { assert, assertEquals, assertLess, assertRejects } from "@std/assert";
-import {
-  importMutant,
-  type Mutation,
-} from "../../coordination/tests/_mutant.ts";
+import { mutantTest, type Mutation } from "../../coordination/tests/_mutant.ts";
 import { shelfOf, stateOf } from "../cold/_shelf.ts";
 import { KeyedObject } from "../api/keyed_object.ts";
 import { OwnedPartition } from "../owner/partition.ts";
@@ -610,15 +607,16 @@ async function plainOwner(parts: Parts): Promise<Owner> {
 }
 
 for (const [name, { check, fault }] of Object.entries(RULES)) {
-  Deno.test(`${name}, and the test finds it if not`, async () => {
-    await check(PARTS);
-    const parts = await importMutant(
-      { ...fault, folder: "../../objects/" },
-      ...MODULES,
-    );
-    // The same modules, with one change.
-    await assertRejects(() => check(parts as Parts));
-  });
+  Deno.test(name, () => check(PARTS));
+  Deno.test(mutantTest(
+    `the test finds a broken rule: ${name}`,
+    { ...fault, folder: "../../objects/" },
+    MODULES,
+    async (parts) => {
+      // The same modules, with one change.
+      await assertRejects(() => check(parts as Parts));
+    },
+  ));
 }
 
 Deno.test("tools page through the rows of a partly loaded key, and find that it has data", async () => {

@@ -1,9 +1,6 @@
 /** The rules of keys that are partly loaded, each with a planted fault that its test must find. */
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
-import {
-  importMutant,
-  type Mutation,
-} from "../../coordination/tests/_mutant.ts";
+import { mutantTest, type Mutation } from "../../coordination/tests/_mutant.ts";
 import { pass } from "../../tests/_support.ts";
 import { KeyedObject } from "../api/keyed_object.ts";
 import { OwnedPartition } from "../owner/partition.ts";
@@ -348,15 +345,16 @@ const RULES: Readonly<
 };
 
 for (const [name, { check, fault }] of Object.entries(RULES)) {
-  Deno.test(`${name}, and the test finds it if not`, async () => {
-    await check(PARTS);
-    const parts = await importMutant(
-      { ...fault, folder: "../../objects/" },
-      ...MODULES,
-    );
-    // The same modules, with one change.
-    await assertRejects(() => check(parts as Parts));
-  });
+  Deno.test(name, () => check(PARTS));
+  Deno.test(mutantTest(
+    `the test finds a broken rule: ${name}`,
+    { ...fault, folder: "../../objects/" },
+    MODULES,
+    async (parts) => {
+      // The same modules, with one change.
+      await assertRejects(() => check(parts as Parts));
+    },
+  ));
 }
 
 Deno.test("a partly loaded key may exceed 1 GiB", async () => {

@@ -7,10 +7,7 @@ import {
   assertRejects,
   assertThrows,
 } from "@std/assert";
-import {
-  importMutant,
-  type Mutation,
-} from "../../coordination/tests/_mutant.ts";
+import { mutantTest, type Mutation } from "../../coordination/tests/_mutant.ts";
 import { memoryStorage } from "../../storage/memory.ts";
 import { pass, passFor, passUntil } from "../../tests/_support.ts";
 import { World } from "../../tests/_world.ts";
@@ -101,14 +98,15 @@ const RULES: Record<string, Mutation & { check(parts: typeof PARTS): void }> = {
 };
 
 for (const [name, { check, ...fault }] of Object.entries(RULES)) {
-  Deno.test(name, async () => {
-    check(PARTS);
-    const mutant = await importMutant(
-      { ...fault, folder: "../../objects/" },
-      fault.file,
-    );
-    assertThrows(() => check({ ...PARTS, ...mutant }), AssertionError);
-  });
+  Deno.test(name, () => check(PARTS));
+  Deno.test(mutantTest(
+    `the test finds a broken rule: ${name}`,
+    { ...fault, folder: "../../objects/" },
+    [fault.file],
+    (mutant) => {
+      assertThrows(() => check({ ...PARTS, ...mutant }), AssertionError);
+    },
+  ));
 }
 
 const OPTIONS: LabelOptions = {

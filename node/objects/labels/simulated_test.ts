@@ -1,10 +1,8 @@
 /** Searches agree with a model. The test runs one seed on each storage; `SEEDS=100` runs many. */
 import { assertMatch, fail } from "@std/assert";
+import { faultTest } from "../../../tools/_depth.ts";
 import { testSeeds } from "../../../tests/harness/seeds.ts";
-import {
-  importMutant,
-  type Mutation,
-} from "../../coordination/tests/_mutant.ts";
+import { mutantTest, type Mutation } from "../../coordination/tests/_mutant.ts";
 import { AdminClient } from "../admin/client.ts";
 import { KeyedObject } from "../api/keyed_object.ts";
 import { internalObjects } from "../objects.ts";
@@ -164,24 +162,28 @@ for (
   const [name, { step, storage = "database", shows, ...fault }] of Object
     .entries(FAULTS)
 ) {
-  Deno.test(`the simulation finds ${name}`, async () => {
-    const parts = await importMutant(
-      { ...fault, folder: "../../objects/" },
-      "keyed_object.ts",
-      "objects.ts",
-      "admin/client.ts",
-    );
-    await assertFound(
-      { ...PARTS, ...parts },
-      { storage, steps: [step] },
-      shows,
-    );
-  });
+  Deno.test(mutantTest(
+    `the simulation finds ${name}`,
+    { ...fault, folder: "../../objects/" },
+    ["keyed_object.ts", "objects.ts", "admin/client.ts"],
+    async (parts) => {
+      await assertFound(
+        { ...PARTS, ...parts },
+        { storage, steps: [step] },
+        shows,
+      );
+    },
+  ));
 }
 
-Deno.test("the simulation finds a search on an old primary", () =>
-  assertFound(PARTS, {
-    storage: "database",
-    steps: ["oldPrimary"],
-    schemaFault: "searches without a commit",
-  }));
+Deno.test(
+  faultTest(
+    "the simulation finds a search on an old primary",
+    () =>
+      assertFound(PARTS, {
+        storage: "database",
+        steps: ["oldPrimary"],
+        schemaFault: "searches without a commit",
+      }),
+  ),
+);

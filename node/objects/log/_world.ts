@@ -1,10 +1,7 @@
 /** Servers with diaries in virtual time, on a database or on disks. Contains no tests. */
 import { fail } from "@std/assert";
 import { type VirtualMachine, VirtualNetwork } from "@devts/routing/testing";
-import {
-  importMutant,
-  type Mutation,
-} from "../../coordination/tests/_mutant.ts";
+import { mutantTest, type Mutation } from "../../coordination/tests/_mutant.ts";
 import { MemoryDatabase } from "../../database/_memory.ts";
 import { databaseStorage } from "../../database/connection.ts";
 import { Node } from "../../node.ts";
@@ -23,11 +20,17 @@ const PARTITIONS = 6;
 export const PARTS = { LogObject, KeyStore, internalObjects };
 export type Parts = typeof PARTS;
 
-/** Resolves to the same modules, with one change. */
-export async function partsWith(fault: Mutation): Promise<Parts> {
+/** Defines a test of the same modules, with one change. */
+export function testFault(
+  name: string,
+  fault: Mutation,
+  check: (parts: Parts) => Promise<unknown>,
+): void {
   const modules = ["log_object.ts", "key_store.ts", "objects.ts"];
-  const folder = "../../objects/";
-  return await importMutant({ ...fault, folder }, ...modules) as Parts;
+  const mutation = { ...fault, folder: "../../objects/" };
+  Deno.test(
+    mutantTest(name, mutation, modules, (parts) => check(parts as Parts)),
+  );
 }
 
 /** An entry. `before` is the `id` of the one before it, so that a reader can check the history; 0 for the first. */

@@ -1,7 +1,7 @@
 /** Logs on servers in virtual time: growing from one to three, and races that the simulation seldom hits. */
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import type { Mutation } from "../../coordination/tests/_mutant.ts";
-import { PARTS, type Parts, partsWith, World } from "./_world.ts";
+import { PARTS, type Parts, testFault, World } from "./_world.ts";
 
 const THREE = ["a", "b", "c"];
 const KEYS = Array.from({ length: 8 }, (_, n) => `${n}`);
@@ -99,11 +99,12 @@ const RULES: Readonly<
 };
 
 for (const [name, { check, fault }] of Object.entries(RULES)) {
-  Deno.test(`${name}, and the test finds it if not`, async () => {
-    await check(PARTS);
-    const parts = await partsWith(fault);
-    await assertRejects(() => check(parts));
-  });
+  Deno.test(name, () => check(PARTS));
+  testFault(
+    `the test finds a broken rule: ${name}`,
+    fault,
+    (parts) => assertRejects(() => check(parts)),
+  );
 }
 
 Deno.test("only a log on several replicas is limited to 1 GiB", async () => {

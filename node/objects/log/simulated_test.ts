@@ -3,7 +3,7 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import { testSeeds } from "../../../tests/harness/seeds.ts";
 import type { Mutation } from "../../coordination/tests/_mutant.ts";
 import { simulate } from "./_simulation.ts";
-import { PARTS, partsWith } from "./_world.ts";
+import { PARTS, testFault } from "./_world.ts";
 
 /** Maximum number of seeds that may miss a planted fault. */
 const MISSES = 30;
@@ -109,8 +109,7 @@ const FAULTS: Readonly<
 };
 
 for (const [name, { shows, seed: first, ...fault }] of Object.entries(FAULTS)) {
-  Deno.test(`the simulation finds ${name}`, async () => {
-    const parts = await partsWith(fault);
+  testFault(`the simulation finds ${name}`, fault, async (parts) => {
     for (let seed = first;; seed++) {
       const found = (await simulate(parts, seed)).problems.join("\n");
       if (shows.test(found)) return;

@@ -2,7 +2,7 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { msgpackr } from "@devts/protocol/msgpackr";
 import { seededRandom } from "@devts/routing/testing";
-import { importMutant } from "../../coordination/tests/_mutant.ts";
+import { mutantTest } from "../../coordination/tests/_mutant.ts";
 import { KeyStore } from "../owner/store/key_store.ts";
 import { WriteNumbers } from "../replication/write_numbers.ts";
 import { CallInbox, hasReceipts, sweepReceipts } from "./call_inbox.ts";
@@ -160,11 +160,17 @@ const RULES: Readonly<Record<string, Rule>> = {
 };
 
 for (const [name, [check, code, fault]] of Object.entries(RULES)) {
-  Deno.test(`${name}, and the test finds it if not`, async () => {
-    check(new Callee(PARTS));
-    const file = "call_inbox.ts";
-    const folder = "../../objects/outbox/";
-    const mutant = await importMutant({ file, code, fault, folder }, file);
-    assertThrows(() => check(new Callee(Object.assign({ ...PARTS }, mutant))));
-  });
+  Deno.test(name, () => check(new Callee(PARTS)));
+  const file = "call_inbox.ts";
+  const folder = "../../objects/outbox/";
+  Deno.test(mutantTest(
+    `the test finds a broken rule: ${name}`,
+    { file, code, fault, folder },
+    [file],
+    (mutant) => {
+      assertThrows(() =>
+        check(new Callee(Object.assign({ ...PARTS }, mutant)))
+      );
+    },
+  ));
 }

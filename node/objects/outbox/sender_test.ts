@@ -2,10 +2,7 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { msgpackr } from "@devts/protocol/msgpackr";
 import { VirtualClock } from "@devts/routing/testing";
-import {
-  importMutant,
-  type Mutation,
-} from "../../coordination/tests/_mutant.ts";
+import { mutantTest, type Mutation } from "../../coordination/tests/_mutant.ts";
 import { KeyStore } from "../owner/store/key_store.ts";
 import { WriteNumbers } from "../replication/write_numbers.ts";
 import { type Delivery, Inbox } from "./inbox.ts";
@@ -242,16 +239,16 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
 };
 
 for (const [name, [check, fault]] of Object.entries(RULES)) {
-  Deno.test(`${name}, and the test finds it if not`, async () => {
-    await check(new Target(PARTS));
-    const folder = "../../objects/outbox/";
-    const mutant = await importMutant(
-      { ...fault, folder },
-      "inbox.ts",
-      "sender.ts",
-    );
-    await assertRejects(() =>
-      check(new Target(Object.assign({ ...PARTS }, mutant)))
-    );
-  });
+  Deno.test(name, () => check(new Target(PARTS)));
+  const folder = "../../objects/outbox/";
+  Deno.test(mutantTest(
+    `the test finds a broken rule: ${name}`,
+    { ...fault, folder },
+    ["inbox.ts", "sender.ts"],
+    async (mutant) => {
+      await assertRejects(() =>
+        check(new Target(Object.assign({ ...PARTS }, mutant)))
+      );
+    },
+  ));
 }

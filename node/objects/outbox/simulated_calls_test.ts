@@ -3,10 +3,7 @@ import { assert, assertEquals } from "@std/assert";
 import { testSeeds } from "../../../tests/harness/seeds.ts";
 import type { Scope } from "../../behaviours/scope.ts";
 import { memoryRegisters } from "../../coordination/memory.ts";
-import {
-  importMutant,
-  type Mutation,
-} from "../../coordination/tests/_mutant.ts";
+import { mutantTest, type Mutation } from "../../coordination/tests/_mutant.ts";
 import { simulateStore } from "../../testing.ts";
 import * as keyedObject from "../api/keyed_object.ts";
 import * as definedRules from "../built_in/defined_rules.ts";
@@ -187,19 +184,18 @@ const FAULTS: Readonly<Record<string, Mutation & { seed: number }>> = {
 };
 
 for (const [name, { seed: first, ...fault }] of Object.entries(FAULTS)) {
-  Deno.test(`the simulation finds it if ${name}`, async () => {
-    const mutant = await importMutant(
-      { ...fault, folder: "../../objects/" },
-      "keyed_object.ts",
-      "defined_rules.ts",
-      "objects.ts",
-    );
-    const parts: Parts = Object.assign({ ...PARTS }, mutant);
-    let failure: string | null = null;
-    // A change of the code may move the fault to a later seed.
-    for (let seed = first; !failure && seed < first + 40; seed++) {
-      failure = await failureOf(parts, seed);
-    }
-    assert(failure?.includes("wrong: "), failure ?? "not found");
-  });
+  Deno.test(mutantTest(
+    `the simulation finds it if ${name}`,
+    { ...fault, folder: "../../objects/" },
+    ["keyed_object.ts", "defined_rules.ts", "objects.ts"],
+    async (mutant) => {
+      const parts: Parts = Object.assign({ ...PARTS }, mutant);
+      let failure: string | null = null;
+      // A change of the code may move the fault to a later seed.
+      for (let seed = first; !failure && seed < first + 40; seed++) {
+        failure = await failureOf(parts, seed);
+      }
+      assert(failure?.includes("wrong: "), failure ?? "not found");
+    },
+  ));
 }

@@ -2,10 +2,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { testSeeds } from "../../../tests/harness/seeds.ts";
 import { memoryRegisters } from "../../coordination/memory.ts";
-import {
-  importMutant,
-  type Mutation,
-} from "../../coordination/tests/_mutant.ts";
+import { mutantTest, type Mutation } from "../../coordination/tests/_mutant.ts";
 import type { Scope } from "../../behaviours/scope.ts";
 import { simulateStore } from "../../testing.ts";
 import * as keyedObject from "../api/keyed_object.ts";
@@ -177,20 +174,18 @@ const FAULTS: Readonly<Record<string, Mutation & { seed: number }>> = {
 };
 
 for (const [name, { seed: first, ...fault }] of Object.entries(FAULTS)) {
-  Deno.test(`the simulation finds it if ${name}`, async () => {
-    const mutant = await importMutant(
-      { ...fault, folder: "../../objects/" },
-      "keyed_object.ts",
-      "objects.ts",
-      "inbox.ts",
-      "targets.ts",
-    );
-    const parts: Parts = Object.assign({ ...PARTS }, mutant);
-    let failure: string | null = null;
-    // A change of the code may move the fault to a later seed.
-    for (let seed = first; !failure && seed < first + 40; seed++) {
-      failure = await failureOf(parts, seed);
-    }
-    assert(failure?.includes("and the target has"), failure ?? "not found");
-  });
+  Deno.test(mutantTest(
+    `the simulation finds it if ${name}`,
+    { ...fault, folder: "../../objects/" },
+    ["keyed_object.ts", "objects.ts", "inbox.ts", "targets.ts"],
+    async (mutant) => {
+      const parts: Parts = Object.assign({ ...PARTS }, mutant);
+      let failure: string | null = null;
+      // A change of the code may move the fault to a later seed.
+      for (let seed = first; !failure && seed < first + 40; seed++) {
+        failure = await failureOf(parts, seed);
+      }
+      assert(failure?.includes("and the target has"), failure ?? "not found");
+    },
+  ));
 }

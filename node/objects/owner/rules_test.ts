@@ -6,10 +6,7 @@ import {
   assertRejects,
 } from "@std/assert";
 import { TEST_TIME } from "../../common/timed_work.ts";
-import {
-  importMutant,
-  type Mutation,
-} from "../../coordination/tests/_mutant.ts";
+import { mutantTest, type Mutation } from "../../coordination/tests/_mutant.ts";
 import { memoryStorage } from "../../storage/mod.ts";
 import { passFor } from "../../tests/_support.ts";
 import { virtualWorld, type World } from "../../tests/_world.ts";
@@ -217,12 +214,13 @@ for (const [name, { check, ...fault }] of Object.entries(RULES)) {
     await using world = virtualWorld();
     await passFor(world.clock, check(setUp(parts, world)));
   };
-  Deno.test(name, async () => {
-    await run(PARTS);
-    const mutant = await importMutant(
-      { ...fault, folder: "../../objects/" },
-      ...["keyed_object.ts", "defined_rules.ts", "reads.ts", "objects.ts"],
-    );
-    await assertRejects(() => run({ ...PARTS, ...mutant }), AssertionError);
-  });
+  Deno.test(name, () => run(PARTS));
+  Deno.test(mutantTest(
+    `the test finds a broken rule: ${name}`,
+    { ...fault, folder: "../../objects/" },
+    ["keyed_object.ts", "defined_rules.ts", "reads.ts", "objects.ts"],
+    async (mutant) => {
+      await assertRejects(() => run({ ...PARTS, ...mutant }), AssertionError);
+    },
+  ));
 }

@@ -1,6 +1,6 @@
 /** The rules of the clock by which ids expire. Each check finds a planted fault. */
 import { assert, assertEquals, assertThrows } from "@std/assert";
-import { importMutant } from "../../coordination/tests/_mutant.ts";
+import { mutantTest } from "../../coordination/tests/_mutant.ts";
 import { type ObjectTable, servedAt } from "./table.ts";
 import { Uptime } from "./uptime.ts";
 import { decodeTable, encodeTable } from "../wire/object_table.ts";
@@ -141,12 +141,16 @@ const RULES: Record<
 };
 
 for (const [name, [check, code, fault]] of Object.entries(RULES)) {
-  Deno.test(`${name}, and the test finds it if not`, async () => {
-    check(new Feature(Uptime));
-    const [file, folder] = ["uptime.ts", "../../objects/placement/"];
-    const mutant = await importMutant({ file, code, fault, folder }, file);
-    assertThrows(() =>
-      check(new Feature(Object.assign({ Uptime }, mutant).Uptime))
-    );
-  });
+  Deno.test(name, () => check(new Feature(Uptime)));
+  const [file, folder] = ["uptime.ts", "../../objects/placement/"];
+  Deno.test(mutantTest(
+    `the test finds a broken rule: ${name}`,
+    { file, code, fault, folder },
+    [file],
+    (mutant) => {
+      assertThrows(() =>
+        check(new Feature(Object.assign({ Uptime }, mutant).Uptime))
+      );
+    },
+  ));
 }

@@ -6,7 +6,7 @@ import {
   assertLess,
   assertRejects,
 } from "@std/assert";
-import { importMutant } from "../../coordination/tests/_mutant.ts";
+import { mutantTest } from "../../coordination/tests/_mutant.ts";
 import { MemoryDatabase } from "../../database/_memory.ts";
 import type { DatabaseBackend } from "../../database/backend.ts";
 import { databaseStorage } from "../../database/connection.ts";
@@ -102,15 +102,15 @@ function rule(
     await using world = virtualWorld();
     await check(new Servers(world, parts), world);
   };
-  Deno.test(name, async () => {
-    await run(PARTS);
-    const mutant = await importMutant(
-      { folder: "../../objects/", file, code, fault },
-      "keyed_object.ts",
-      "objects.ts",
-    );
-    await assertRejects(() => run({ ...PARTS, ...mutant }), AssertionError);
-  });
+  Deno.test(name, () => run(PARTS));
+  Deno.test(mutantTest(
+    `the test finds a broken rule: ${name}`,
+    { folder: "../../objects/", file, code, fault },
+    ["keyed_object.ts", "objects.ts"],
+    async (mutant) => {
+      await assertRejects(() => run({ ...PARTS, ...mutant }), AssertionError);
+    },
+  ));
 }
 
 rule(

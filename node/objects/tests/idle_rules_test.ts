@@ -1,9 +1,6 @@
 /** Each fact that must wake an idle feature, with a planted fault, in virtual time. */
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import {
-  importMutant,
-  type Mutation,
-} from "../../coordination/tests/_mutant.ts";
+import { mutantTest, type Mutation } from "../../coordination/tests/_mutant.ts";
 import { MemoryDatabase } from "../../database/_memory.ts";
 import { databaseStorage } from "../../database/connection.ts";
 import type { Node } from "../../mod.ts";
@@ -235,17 +232,18 @@ function hasObjects(module: object): module is { internalObjects: Create } {
 }
 
 for (const [name, [check, fault]] of Object.entries(RULES)) {
-  Deno.test(`${name}, and the test finds it if not`, async () => {
-    await run(check, internalObjects);
-    const parts = await importMutant(
-      { ...fault, folder: "../../objects/" },
-      "objects.ts",
-    );
-    assert(hasObjects(parts));
-    await assertRejects(
-      () => run(check, parts.internalObjects),
-      Error,
-      "does not hold",
-    );
-  });
+  Deno.test(name, () => run(check, internalObjects));
+  Deno.test(mutantTest(
+    `the test finds a broken rule: ${name}`,
+    { ...fault, folder: "../../objects/" },
+    ["objects.ts"],
+    async (parts) => {
+      assert(hasObjects(parts));
+      await assertRejects(
+        () => run(check, parts.internalObjects),
+        Error,
+        "does not hold",
+      );
+    },
+  ));
 }

@@ -3,7 +3,7 @@ import { assert, assertEquals, assertRejects } from "@std/assert";
 import { internalsOf } from "../../behaviours/scope_internals.ts";
 import { copyCheckOf } from "../../coordination/copy_check.ts";
 import { coordination } from "../../coordination/mod.ts";
-import { importMutant } from "../../coordination/tests/_mutant.ts";
+import { mutantTest } from "../../coordination/tests/_mutant.ts";
 import type { Storage } from "../../storage/mod.ts";
 import { pass, passFor } from "../../tests/_support.ts";
 import { World } from "../../tests/_world.ts";
@@ -108,15 +108,19 @@ Deno.test("an old copy is part of no majority before it is refused", async () =>
   assertEquals(await commitsWithCopy(), 0);
 });
 
-Deno.test("that test finds a replica that answers before the check", async () => {
-  const mutant = await importMutant({
+Deno.test(mutantTest(
+  "that test finds a replica that answers before the check",
+  {
     folder: "../../objects/",
     file: "exchange.ts",
     code: "check?.admits(from) ?? true",
     fault: "true",
-  }, "./mod.ts");
-  assert(await commitsWithCopy({ ...product, ...mutant }) > 0);
-});
+  },
+  ["./mod.ts"],
+  async (mutant) => {
+    assert(await commitsWithCopy({ ...product, ...mutant }) > 0);
+  },
+));
 
 Deno.test("a copy that lacks only votes is refused", async () => {
   await using deploy = await started();

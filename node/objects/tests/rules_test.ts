@@ -1,5 +1,5 @@
 import { assertRejects } from "@std/assert";
-import { importMutant } from "../../coordination/tests/_mutant.ts";
+import { mutantTest } from "../../coordination/tests/_mutant.ts";
 import { NODE_RULES } from "./_node_rules.ts";
 import { OWNER_RULES } from "./_owner_rules.ts";
 import { type RuleParts, RULES } from "./_rules.ts";
@@ -29,13 +29,17 @@ const MODULES = [
 
 const rules = { ...RULES, ...OWNER_RULES, ...NODE_RULES };
 for (const [name, { check, fault }] of Object.entries(rules)) {
-  Deno.test(`${name}, and the test finds it if not`, async () => {
-    await check(PARTS);
-    const mutation = { ...fault, folder: "../../objects/" };
-    const parts = await importMutant(mutation, ...MODULES);
-    if (!hasParts(parts)) throw new TypeError("a part is missing");
-    await assertRejects(async () => await check(parts));
-  });
+  Deno.test(name, () => check(PARTS));
+  const mutation = { ...fault, folder: "../../objects/" };
+  Deno.test(mutantTest(
+    `the test finds a broken rule: ${name}`,
+    mutation,
+    MODULES,
+    async (parts) => {
+      if (!hasParts(parts)) throw new TypeError("a part is missing");
+      await assertRejects(async () => await check(parts));
+    },
+  ));
 }
 
 function hasParts(module: object): module is RuleParts {

@@ -1,7 +1,8 @@
 /** The simulation of objects on a storage that all nodes share. `SEEDS=1000` runs many seeds. */
 import { assert } from "@std/assert";
+import { faultTest } from "../../../tools/_depth.ts";
 import { testSeeds } from "../../../tests/harness/seeds.ts";
-import { importMutant } from "../../coordination/tests/_mutant.ts";
+import { mutantTest } from "../../coordination/tests/_mutant.ts";
 import { KeyedObject } from "../api/keyed_object.ts";
 import { internalObjects } from "../objects.ts";
 import { type ObjectParts, runObjects } from "./_simulation.ts";
@@ -37,19 +38,23 @@ async function assertFound(parts: ObjectParts, first: number): Promise<void> {
   }
 }
 
-Deno.test("the simulation finds a storage that checks no fences", () =>
-  assertFound({ ...PARTS, database: "unfenced" }, 10));
+Deno.test(
+  faultTest(
+    "the simulation finds a storage that checks no fences",
+    () => assertFound({ ...PARTS, database: "unfenced" }, 10),
+  ),
+);
 
-Deno.test("the simulation finds an owner that does not wait for the lease of the last one", async () => {
-  const parts = await importMutant(
-    {
-      folder: "../../objects/",
-      file: "database_placement.ts",
-      code: "if (isOk(answer) && left > 0)",
-      fault: "if (false)",
-    },
-    "keyed_object.ts",
-    "objects.ts",
-  );
-  await assertFound({ ...PARTS, ...parts }, 1);
-});
+Deno.test(mutantTest(
+  "the simulation finds an owner that does not wait for the lease of the last one",
+  {
+    folder: "../../objects/",
+    file: "database_placement.ts",
+    code: "if (isOk(answer) && left > 0)",
+    fault: "if (false)",
+  },
+  ["keyed_object.ts", "objects.ts"],
+  async (parts) => {
+    await assertFound({ ...PARTS, ...parts }, 1);
+  },
+));

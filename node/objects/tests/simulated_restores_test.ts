@@ -1,7 +1,7 @@
 /** Backups, restores and new disks in random order. The test runs a few seeds; `SEEDS=200` runs many. */
 import { assert, assertRejects } from "@std/assert";
 import { testSeeds } from "../../../tests/harness/seeds.ts";
-import { importMutant } from "../../coordination/tests/_mutant.ts";
+import { mutantTest } from "../../coordination/tests/_mutant.ts";
 import { KeyedObject } from "../api/keyed_object.ts";
 import { hasParts } from "./_simulation.ts";
 import { internalObjects } from "../objects.ts";
@@ -15,18 +15,18 @@ testSeeds(
   },
 );
 
-Deno.test("the simulation finds epochs that continue from a backup", async () => {
-  const parts = await importMutant(
-    {
-      folder: "../../objects/",
-      file: "disk_placement.ts",
-      code: 'context.acceptsLoss && disk.tableId !== ""',
-      fault: "false",
-    },
-    "keyed_object.ts",
-    "objects.ts",
-  );
-  assert(hasParts(parts));
-  const { cause } = await assertRejects(() => runRestores(1, parts), Error);
-  assert(String(cause).includes("the token"), String(cause));
-});
+Deno.test(mutantTest(
+  "the simulation finds epochs that continue from a backup",
+  {
+    folder: "../../objects/",
+    file: "disk_placement.ts",
+    code: 'context.acceptsLoss && disk.tableId !== ""',
+    fault: "false",
+  },
+  ["keyed_object.ts", "objects.ts"],
+  async (parts) => {
+    assert(hasParts(parts));
+    const { cause } = await assertRejects(() => runRestores(1, parts), Error);
+    assert(String(cause).includes("the token"), String(cause));
+  },
+));

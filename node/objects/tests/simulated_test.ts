@@ -1,10 +1,7 @@
 /** Objects in virtual time, with faults. The test runs a few seeds; `SEEDS=1000` runs many. */
 import { assert } from "@std/assert";
 import { testSeeds } from "../../../tests/harness/seeds.ts";
-import {
-  importMutant,
-  type Mutation,
-} from "../../coordination/tests/_mutant.ts";
+import { mutantTest, type Mutation } from "../../coordination/tests/_mutant.ts";
 import { hasParts, runObjects } from "./_simulation.ts";
 import { KeyedObject } from "../api/keyed_object.ts";
 import { DEFINED } from "../built_in/defined_rules.ts";
@@ -123,21 +120,18 @@ for (
     ...DEFINED_FAULTS,
   })
 ) {
-  Deno.test(`the simulation finds ${name}`, async () => {
-    const mutation = { ...fault, folder: "../../objects/" };
-    const rules = name in DEFINED_FAULTS
-      ? ["defined_rules.ts", "reads.ts"]
-      : [];
-    const parts = await importMutant(
-      mutation,
-      "keyed_object.ts",
-      "objects.ts",
-      ...rules,
-    );
-    if (!hasParts(parts)) throw new TypeError("a part is missing");
-    let seed = first;
-    while ((await runObjects(parts, seed)).failure === null) {
-      assert(++seed < first + MISSES, `${MISSES} seeds have not found it`);
-    }
-  });
+  const mutation = { ...fault, folder: "../../objects/" };
+  const rules = name in DEFINED_FAULTS ? ["defined_rules.ts", "reads.ts"] : [];
+  Deno.test(mutantTest(
+    `the simulation finds ${name}`,
+    mutation,
+    ["keyed_object.ts", "objects.ts", ...rules],
+    async (parts) => {
+      if (!hasParts(parts)) throw new TypeError("a part is missing");
+      let seed = first;
+      while ((await runObjects(parts, seed)).failure === null) {
+        assert(++seed < first + MISSES, `${MISSES} seeds have not found it`);
+      }
+    },
+  ));
 }

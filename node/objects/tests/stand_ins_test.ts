@@ -2,7 +2,7 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { coordination } from "../../coordination/mod.ts";
 import { standInsOf } from "../../coordination/stand_ins.ts";
-import { importMutant } from "../../coordination/tests/_mutant.ts";
+import { mutantTest } from "../../coordination/tests/_mutant.ts";
 import { memoryStorage } from "../../storage/mod.ts";
 import { pass, passFor, passUntil } from "../../tests/_support.ts";
 import * as product from "../mod.ts";
@@ -78,14 +78,15 @@ for (
     run: (parts: typeof product) => deployAndRollBack(FIVE, parts),
   }]
 ) {
-  Deno.test(`the tests find a fault in the rule: ${rule}`, async () => {
-    const mutant = await importMutant(
-      { ...mutation, folder: "../../objects/" },
-      "./mod.ts",
-    );
-    const error = await assertRejects(() => run({ ...product, ...mutant }));
-    assert(/does not hold|has no owner/.test(String(error)), String(error));
-  });
+  Deno.test(mutantTest(
+    `the tests find a fault in the rule: ${rule}`,
+    { ...mutation, folder: "../../objects/" },
+    ["./mod.ts"],
+    async (mutant) => {
+      const error = await assertRejects(() => run({ ...product, ...mutant }));
+      assert(/does not hold|has no owner/.test(String(error)), String(error));
+    },
+  ));
 }
 
 Deno.test("the writes of the only server with the class outlast each disk, one after the other", async () => {

@@ -8,7 +8,7 @@ import {
 } from "@std/assert";
 import { memoryRegisters } from "../../../coordination/mod.ts";
 import {
-  importMutant,
+  mutantTest,
   type Mutation,
 } from "../../../coordination/tests/_mutant.ts";
 import { memoryStorage } from "../../../storage/mod.ts";
@@ -36,21 +36,19 @@ function rule(
   fault: Mutation,
   check: (parts: Parts) => Promise<void>,
 ): void {
-  Deno.test(`${name}, and the test finds it if not`, async () => {
-    await check(PARTS);
-    const mutant = await importMutant(
-      { ...fault, folder: "../../objects/" },
-      "disk_replica.ts",
-      "keyed_object.ts",
-      "objects.ts",
-      "partition.ts",
-    );
-    await assertRejects(
-      () => check({ ...PARTS, ...mutant }),
-      AssertionError,
-      "Values are not equal",
-    );
-  });
+  Deno.test(name, () => check(PARTS));
+  Deno.test(mutantTest(
+    `the test finds a broken rule: ${name}`,
+    { ...fault, folder: "../../objects/" },
+    ["disk_replica.ts", "keyed_object.ts", "objects.ts", "partition.ts"],
+    async (mutant) => {
+      await assertRejects(
+        () => check({ ...PARTS, ...mutant }),
+        AssertionError,
+        "Values are not equal",
+      );
+    },
+  ));
 }
 
 /** Returns a show whose `exclusive` is taken until `open`. Its calls time out after a second. */
