@@ -117,6 +117,7 @@ export function agentApi(node: Node, model: Model) {
 
   const conversations = node.use("conversations", objects(Conversation));
   return gateway({
+    defaults: "1.0",
     authorize: () => "guest", // return the user of the request's session
     objects: {
       conversations: {
@@ -163,6 +164,7 @@ if (import.meta.main) {
   const { DATABASE_URL: url, PORT = "8000" } = process.env;
   const node = createNode({
     cluster: "agent",
+    defaults: "1.0",
     storage: url ? postgres(url) : sqlite("agent.db"),
   });
   const api = agentApi(node, count);

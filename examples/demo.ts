@@ -108,6 +108,7 @@ async function keep(node: Node<Events>, servers: Servers): Promise<void> {
   for (let n = 1; n <= SHIRTS; n++) await node.deliver("shirt", purchaseOf(n));
   const credential = crypto.randomUUID();
   const dashboard = inspect(node, {
+    allowActions: true,
     credential,
     redact: (name, value) => name === "email" ? "***" : value,
   });
@@ -191,6 +192,7 @@ async function main({ flags }: Arguments): Promise<void> {
   const stop = interrupted();
   const node = createNode<Events>({
     cluster: "demo",
+    defaults: "1.0",
     id: "customers",
     logLevel: "error",
   });

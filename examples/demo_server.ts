@@ -68,6 +68,7 @@ const report = define.consumer(
 
 const node = createNode<Events>({
   cluster: "demo",
+  defaults: "1.0",
   id,
   storage: sqlite(`${folder}/${id}.db`),
   voters: ["a", "b", "c"],

@@ -41,7 +41,7 @@ const url = process.env.DATABASE_URL;
 const data = url
   ? { storage: postgres(url) }
   : { storage: sqlite(`jobs-${id}.db`), id, voters };
-const node = createNode({ cluster: "mails", ...data });
+const node = createNode({ cluster: "mails", defaults: "1.0", ...data });
 exitOnSignal(node);
 const mails = node.use("mails", jobs<Mail, string>());
 mails.work((mail, { id }) => send(mail, id));

@@ -47,7 +47,7 @@ async function main(args: Arguments): Promise<void> {
 
   const node = createNode<WebEvents>({
     ...options,
-    router: natsRouter({ servers, cluster: options.cluster }),
+    router: natsRouter({ servers, cluster: options.cluster, defaults: "1.0" }),
   });
   const entries = node.use("store", store());
   const app = webApp(node, entries);

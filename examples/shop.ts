@@ -115,6 +115,7 @@ const addresses = voters.map((id) => `tcp://127.0.0.1:${+ports + 10 + +id}`);
 const storage = url ? postgres(url) : sqlite(`shop-${id}.db`);
 const node = createNode({
   cluster: "shop",
+  defaults: "1.0",
   storage,
   ...!url && { id, voters },
   ...secret && { secret },
@@ -140,6 +141,7 @@ mails.work(({ to }) => `sent to ${to}`);
 const reviews = node.use("reviews", topic({ schema: Review }));
 
 const api = gateway({
+  defaults: "1.0",
   authorize: (_, { session }: Request) => session.user,
   objects: {
     orders: { objects: orders, find: (user) => ({ customer: user }) },
@@ -167,7 +169,10 @@ const api = gateway({
   },
 });
 const credential = env.DASHBOARD_PASSWORD;
-const dashboard = inspect(node, credential ? { credential } : {});
+const dashboard = inspect(
+  node,
+  credential ? { credential, allowActions: true } : {},
+);
 
 const app = express();
 if (!isLocal) app.set("trust proxy", 1);

@@ -63,7 +63,12 @@ const storage = postgres(DATABASE_URL, {
   callOnly: tier === "web",
   relay: RELAY === "true",
 });
-const node = createNode({ cluster: "shop", secret: CLUSTER_SECRET, storage });
+const node = createNode({
+  cluster: "shop",
+  defaults: "1.0",
+  secret: CLUSTER_SECRET,
+  storage,
+});
 exitOnSignal(node, { timeout: 8_000 });
 
 // Both tiers use all features, with the same names and options.
@@ -88,6 +93,7 @@ if (tier === "worker") {
 } else {
   const data = z.string().max(100);
   const api = gateway({
+    defaults: "1.0",
     authorize: () => "anybody", // check a login here
     objects: {
       carts: {

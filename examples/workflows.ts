@@ -93,7 +93,7 @@ if (import.meta.main) {
       console.log(`${loaded} loaded, ${failed} failed`),
   };
   const storage = memoryStorage(); // on servers: postgres(url)
-  const node = createNode({ cluster: "shop", storage });
+  const node = createNode({ cluster: "shop", defaults: "1.0", storage });
   const users = node.use("onboarding", onboarding(shop));
   const files = node.use("imports", imports(shop));
   await node.start();

@@ -59,6 +59,7 @@ import type {
   SystemEventName,
   SystemEvents,
 } from "./types.ts";
+import { type OptionDefaults, optionDefaults } from "./common/defaults.ts";
 import { tracerOf } from "./common/tracer.ts";
 import { checkHandler, checkTime, quoted } from "./common/options.ts";
 import { nextTurn } from "./common/turns.ts";
@@ -89,6 +90,7 @@ export class Messenger implements ScopeHost {
   #isLeaving = false;
 
   constructor(parts: NodeParts) {
+    const defaults = optionDefaults(parts.defaults);
     this.context = new NodeContext(parts);
     this.network = new Network(this.context, parts);
     this.#createdAt = this.context.clock.now();
@@ -101,7 +103,7 @@ export class Messenger implements ScopeHost {
     );
     this.validator = this.#services.validator;
     this.publisher = this.#services.publisher;
-    this.node = nodeInternals(parts, this, this.#services);
+    this.node = nodeInternals(parts, defaults, this, this.#services);
     this.startup = new Startup({
       context: this.context,
       network: this.network,
@@ -560,6 +562,7 @@ export class Messenger implements ScopeHost {
 /** Returns what features know of their node. */
 function nodeInternals(
   { storage, voters, acceptLoss = false, middleware = [] }: NodeParts,
+  defaults: OptionDefaults,
   messenger: Messenger,
   services: Services,
 ): NodeInternals {
@@ -571,6 +574,7 @@ function nodeInternals(
     storage,
     voters,
     acceptLoss,
+    defaults,
     start: { isAlone: false, checks: new Set() },
     isExiting: false,
     hasLeft: () => context.isClosing(),

@@ -572,6 +572,8 @@ export interface NodeParts {
   readonly voters?: readonly string[] | undefined;
   /** The `acceptLoss` that features inherit. */
   readonly acceptLoss?: boolean | undefined;
+  /** Chooses safer defaults for the options of its features. Later releases may add values. */
+  readonly defaults?: "1.0" | undefined;
   /** Limits of the node. */
   readonly limits: NodeLimits;
   /**

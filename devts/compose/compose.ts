@@ -54,6 +54,13 @@ export interface NodeOptions {
    */
   readonly cluster: string;
   /**
+   * Chooses safer defaults for some options of the node's features: see `docs/reference/defaults.md`. Pass `"1.0"` in
+   * a new application. An explicit option wins. Later releases may add values.
+   *
+   * @default {none: each option has its original default}
+   */
+  readonly defaults?: "1.0" | undefined;
+  /**
    * Id of the node, unique in the cluster: 1 to 64 printable ASCII characters other than
    * spaces. Use the same id after a restart, so that others recognize the node.
    *
@@ -281,6 +288,7 @@ function refuseUncalled({ transport, codec, protocol }: NodeOptions): void {
 /** The names of all options of {@linkcode createNode}. */
 export const OPTIONS: OptionNames<NodeOptions> = {
   cluster: true,
+  defaults: true,
   id: true,
   storage: true,
   voters: true,
@@ -387,6 +395,7 @@ export function compose(
     storage: options.storage,
     voters: options.voters,
     acceptLoss: options.acceptLoss,
+    defaults: options.defaults,
     limits,
     slowLink: options.slowLink ?? "drop-newest",
     ...(options.contract && { contract: options.contract }),

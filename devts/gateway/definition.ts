@@ -3,7 +3,11 @@
  * nothing inherited or unlisted can be reached.
  */
 import type { StandardSchema } from "@devts/node";
-import { type Properties, propertiesOf } from "@devts/node/internal";
+import {
+  optionDefaults,
+  type Properties,
+  propertiesOf,
+} from "@devts/node/internal";
 import type {
   CallOptions,
   Labelled,
@@ -83,6 +87,7 @@ export interface ListedEvent {
 export interface Definition {
   readonly authorize: Rule;
   readonly userId: Rule | undefined;
+  readonly allowAnonymous: boolean;
   readonly objects: ReadonlyMap<string, ListedObjects>;
   readonly jobs: ReadonlyMap<string, ListedJobs>;
   readonly topics: ReadonlyMap<string, ListedTopic>;
@@ -126,21 +131,31 @@ const RESERVED = ["watch", "events", "then", "toJSON"];
 export function definitionOf(
   options: GatewayOptions<never, never, unknown, unknown> | object,
 ): Definition {
-  const { authorize, userId, origins = [], prefix, limits, ...routes } =
-    fieldsOf("options", options, {
-      authorize: "function",
-      userId: "function?",
-      objects: "object?",
-      jobs: "object?",
-      topics: "object?",
-      workflows: "object?",
-      events: "object?",
-      origins: "list?",
-      prefix: "string?",
-      limits: "object?",
-      rateLimit: "object?",
-      onError: "function?",
-    });
+  const defaults = optionDefaults(propertiesOf(options).defaults);
+  const {
+    authorize,
+    userId,
+    allowAnonymous = defaults.allowAnonymous,
+    origins = [],
+    prefix,
+    limits,
+    ...routes
+  } = fieldsOf("options", options, {
+    authorize: "function",
+    userId: "function?",
+    defaults: "string?",
+    allowAnonymous: "boolean?",
+    objects: "object?",
+    jobs: "object?",
+    topics: "object?",
+    workflows: "object?",
+    events: "object?",
+    origins: "list?",
+    prefix: "string?",
+    limits: "object?",
+    rateLimit: "object?",
+    onError: "function?",
+  });
   const objects = mapOf("objects", routes.objects, listedObjects);
   const jobs = mapOf("jobs", routes.jobs, listedJobs);
   const events = mapOf("events", routes.events, listedEvent);
@@ -150,6 +165,7 @@ export function definitionOf(
   return {
     authorize,
     userId,
+    allowAnonymous,
     objects,
     jobs,
     topics,
@@ -364,6 +380,7 @@ interface FieldTypes {
   object: object;
   list: Iterable<unknown>;
   string: string;
+  boolean: boolean;
   schema: StandardSchema;
 }
 

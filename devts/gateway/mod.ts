@@ -113,7 +113,7 @@ export function gateway<U, C, S, Q, D, T = unknown, W = unknown>(
   };
   let requests = 0;
   let hasReportedOrigin = false;
-  let hasReportedAnonymous = false;
+  let reportsAnonymous = options.allowAnonymous === undefined;
 
   /** Never rejects. */
   async function answer(incoming: Incoming): Promise<Answer> {
@@ -140,8 +140,8 @@ export function gateway<U, C, S, Q, D, T = unknown, W = unknown>(
       if (isForWatch) watched = target;
       const user = await definition.authorize(incoming.request(), context);
       const caller = callerOf(definition, user);
-      if (caller.id === "{}" && !hasReportedAnonymous) {
-        hasReportedAnonymous = true;
+      if (caller.id === "{}" && reportsAnonymous) {
+        reportsAnonymous = false;
         problems.report(anonymousError());
       }
       quotas.takeRequest(caller, isForWatch);

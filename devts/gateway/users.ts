@@ -14,8 +14,13 @@ const MAX_DEPTH = 16;
  * @throws {Refusal} If that is no user.
  * @throws {SetupError} If it has nothing that sets it apart from other users.
  */
-export function callerOf({ userId }: Definition, user: unknown): Caller {
-  if (!user && user !== 0) throw new Refusal(401, "Log in first");
+export function callerOf(
+  { userId, allowAnonymous }: Definition,
+  user: unknown,
+): Caller {
+  if (!user && user !== 0 || !allowAnonymous && isAnonymous(user)) {
+    throw new Refusal(401, "Log in first");
+  }
   const { id, sub } = propertiesOf(user);
   const own: unknown = userId ? userId(user) : id ?? sub ?? user;
   if (
@@ -42,7 +47,7 @@ function isAnonymous(user: unknown): boolean {
 /** Returns the report of such a user. An empty session looks the same, so it may be a mistake. */
 export function anonymousError(): Error {
   return new SetupError(
-    '`authorize` has returned {}, so the gateway serves the request as an anonymous user. Return null to refuse it, or a name such as "guest" if everybody may call',
+    "`authorize` has returned {}, so the gateway serves the request as an anonymous user. Return null to refuse it, or pass `allowAnonymous: true` if everybody may call",
   );
 }
 

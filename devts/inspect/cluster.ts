@@ -4,6 +4,8 @@ import {
   type BacklogReader,
   backlogReader,
   describeUnused,
+  internalsOf,
+  type NodeInternals,
   type Repeats,
   repeatsOf,
   unusedFeaturesOf,
@@ -76,8 +78,10 @@ export interface ClusterView {
   readonly trends?: readonly Trend[];
   /** A sentence about each stored feature that no server uses, if there are any. */
   readonly unused?: readonly string[];
-  /** `true` if the dashboard has a credential, so that it shows data and offers actions. */
+  /** `true` if the dashboard shows data and offers actions. */
   readonly canRetry?: boolean;
+  /** `true` if it shows data, but offers no actions. */
+  readonly isReadOnly?: boolean;
 }
 
 /** Returns the views of all inspected nodes. */
@@ -91,6 +95,7 @@ export interface Inspector {
   readonly workflows: ClusterWorkflows;
   readonly bench: Bench;
   readonly clock: Clock;
+  readonly defaults: NodeInternals["defaults"];
   readonly backlogs: BacklogReader;
   readonly repeats: ReadonlySet<Repeats>;
 }
@@ -187,6 +192,7 @@ function inspectorBehaviour<E extends object>(
       workflows,
       bench: benchOf(scope),
       clock: scope.clock,
+      defaults: internalsOf(scope).node.defaults,
       backlogs: backlogReader(scope),
       repeats: repeatsOf(scope),
     };

@@ -14,8 +14,10 @@ import {
   type OptionNames,
   reasonOf,
   warnOfUnknown,
+  warnWithLine,
 } from "@devts/node/internal";
 import { isLeaving } from "../compose/shutdown.ts";
+import { checkChoice } from "../work/attempts/checks.ts";
 import { type ConnectionInfo, guardOf, isForeign, senderOf } from "./access.ts";
 import { overview } from "./data/overview.ts";
 import { Refusal, Source } from "./data/source.ts";
@@ -43,6 +45,13 @@ export interface InspectOptions {
    */
   readonly credential?: string;
   /**
+   * `true` to let the holders of `credential` change data: retry, cancel and remove work, pause queues, and send messages
+   * to runs. Otherwise the dashboard only reads.
+   *
+   * @default {false if the node has `defaults: "1.0"`, otherwise true}
+   */
+  readonly allowActions?: boolean | undefined;
+  /**
    * A second credential, for Prometheus, which opens only `/metrics`. It must differ from `credential`.
    *
    * @default {none}
@@ -59,6 +68,7 @@ export interface InspectOptions {
 
 const OPTIONS: OptionNames<InspectOptions> = {
   credential: true,
+  allowActions: true,
   metricsCredential: true,
   redact: true,
 };
@@ -74,7 +84,7 @@ export type InspectHandler = (
 
 /**
  * Returns a handler that shows a node and its cluster. With a credential, the dashboard also searches and
- * shows the data of objects, jobs, messages and runs, and offers actions. Otherwise it changes nothing. Routes may have a prefix, such as
+ * shows the data of objects, jobs, messages and runs, and with `allowActions` it can change them. Routes may have a prefix, such as
  * `/devts/health`:
  *
  * | route | response |
@@ -121,6 +131,14 @@ export function inspect<E extends object>(
     );
   }
   const source = new Source(node, options.redact);
+  const { allowActions = source.inspector.defaults.allowActions } = options;
+  checkChoice("Cannot inspect: `allowActions`", allowActions, [true, false]);
+  if (options.allowActions && !hasCredential) {
+    warnWithLine(
+      loggerOf(node),
+      "`allowActions` has no effect without a `credential`",
+    );
+  }
   return async (request, info = {}) => {
     const { pathname, searchParams } = new URL(request.url);
     const [, target] = /\/explain\/([^/]+)$/.exec(pathname) ?? [];
@@ -129,7 +147,9 @@ export function inspect<E extends object>(
       changeOf(source, request, senderOf(request, info));
     if (change) {
       return refusal(request, info) ?? changeRefusal(request, change) ??
-        await respond(change, hasCredential);
+        (allowActions
+          ? await respond(change, hasCredential)
+          : needsActions(change.guarded));
     }
     if (request.method !== "GET" && request.method !== "HEAD") {
       const headers = { allow: "GET, HEAD" };
@@ -157,7 +177,11 @@ export function inspect<E extends object>(
       case "topology":
         return json(node.topology());
       case "cluster":
-        return json({ ...await overview(source), canRetry: hasCredential });
+        return json({
+          ...await overview(source),
+          canRetry: hasCredential && allowActions,
+          ...hasCredential && !allowActions && { isReadOnly: true },
+        });
     }
     const reading = readingOf(source, route, searchParams);
     return reading
@@ -186,6 +210,12 @@ function needsCredential(what: string): Response {
     "text/plain",
     403,
   );
+}
+
+function needsActions(what: string): Response {
+  const why =
+    `To ${what}, pass a credential and \`allowActions: true\` to inspect().\n`;
+  return text(why, "text/plain", 403);
 }
 
 async function respond(

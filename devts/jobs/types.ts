@@ -503,6 +503,11 @@ export interface Jobs<T, R, S = R> {
    */
   retry(id: string, changes?: JobUpdate<T>): Promise<boolean>;
   /**
+   * Retries all failed jobs. With `includeHandled`, that includes those whose parent has handled the failure and gone on.
+   * Use it for work that is still wanted then, such as a mail.
+   */
+  retryAll(options: { readonly includeHandled?: boolean }): Promise<number>;
+  /**
    * Retries all failed jobs, in the order in which they were added, and returns their number.
    *
    * It skips the jobs whose failure belongs to a workflow: see {@linkcode Job.handling}.

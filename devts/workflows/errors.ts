@@ -56,6 +56,23 @@ export class RunConflictError extends Error {
   }
 }
 
+/** Thrown by `retry` if a child run would start from its beginning, and the option `restart` is off. */
+export class ChildRestartError extends Error {
+  static {
+    brand(this, "ChildRestartError");
+  }
+
+  /** Id of the run that was not retried. */
+  readonly id: string;
+
+  /** Creates the error. */
+  constructor(id: string, message: string) {
+    super(message);
+    this.name = "ChildRestartError";
+    this.id = id;
+  }
+}
+
 /** Returns the error of a start whose id is taken. */
 export function conflictOf(workflow: string, id: string): RunConflictError {
   return new RunConflictError(

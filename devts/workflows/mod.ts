@@ -8,6 +8,7 @@
  */
 export { workflow } from "./workflow.ts";
 export {
+  ChildRestartError,
   RunConflictError,
   WorkflowError,
   type WorkflowFailure,

@@ -592,6 +592,13 @@ export interface Workflow<I, R, M = unknown> extends AsyncDisposable {
    */
   cancel(id: string): Promise<boolean>;
   /**
+   * Continues a failed run. `restart` allows a child run that was cancelled, was removed or has expired to repeat all
+   * its work. It defaults to false if the node has `defaults: "1.0"`, and otherwise to true.
+   *
+   * @returns Rejects with a `ChildRestartError` if there is such a child and `restart` is false. Nothing has changed then.
+   */
+  retry(id: string, options: { readonly restart?: boolean }): Promise<boolean>;
+  /**
    * Continues a failed run, and repeats the failed steps on which no later step rests, also one whose result
    * could not be stored. A blocked run tries again at once.
    *

@@ -18,11 +18,15 @@ const { db, storage } = await openDatabase(
 );
 const node = createNode({
   cluster: "marketplace",
+  defaults: "1.0",
   storage,
   ...secret && { secret },
 });
 exitOnSignal(node, { timeout: 8_000 });
-const dashboard = inspect(node, credential ? { credential } : {});
+const dashboard = inspect(
+  node,
+  credential ? { credential, allowActions: true } : {},
+);
 const provider = providerAt(PROVIDER_URL);
 const app = await startMarketplace(node, { db, provider });
 

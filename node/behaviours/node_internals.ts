@@ -1,4 +1,5 @@
 /** What the features of devts know of their node, beyond their scope. */
+import type { OptionDefaults } from "../common/defaults.ts";
 import type { Tracer } from "../common/tracer.ts";
 import type { KnockResult } from "../network/dialer.ts";
 import type { Security } from "../network/security.ts";
@@ -35,6 +36,7 @@ export interface NodeInternals {
   readonly storage: Storage | undefined;
   readonly voters: readonly string[] | undefined;
   readonly acceptLoss: boolean;
+  readonly defaults: OptionDefaults;
   readonly start: StartFacts;
   /** `true` once the process waits for its last requests, after which it drains the node and exits. */
   isExiting: boolean;

@@ -81,6 +81,15 @@ export function warnOfUnknown(
   if (isDefined(logger)) {
     return checkOptionNames("Cannot use these options", options, names);
   }
+  warnOfIgnored(logger, options, names);
+}
+
+/** Does the same, but never throws. It suits a released method that gains options, as callers may pass it other values. */
+export function warnOfIgnored(
+  logger: Logger,
+  options: NonNullable<unknown>,
+  names: Readonly<Record<string, unknown>>,
+): void {
   if (typeof options !== "object") {
     if (!isFirst(logger, names, typeof options)) return;
     const all = Object.keys(names).join(", ");

@@ -45,6 +45,8 @@ export interface EffectRequest {
   /** Of a consumer: rises with each seek, and is odd after a rebuild. */
   readonly round?: number | undefined;
   readonly isolation?: Isolation | undefined;
+  /** With `"handler"`, `work` is called at most once. */
+  readonly conflictRetry?: "function" | "handler" | undefined;
   /** The pool behind a database that hides it. */
   readonly pool?: unknown;
   /** Time without a statement after which the database ends the transaction, in ms. */
@@ -69,6 +71,8 @@ export interface EffectRequest {
 /** The result of the transaction that has done the work, or `fenced` if the round is not the current one. */
 export type EffectAnswer =
   | { readonly result: EffectResult; readonly commit: EffectCommit }
+  /** The work was rolled back, and its handler must run again: see `conflictRetry`. */
+  | "repeat"
   | "fenced";
 
 /** Says for each subject whether it can still run again. */

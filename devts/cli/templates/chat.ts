@@ -49,6 +49,7 @@ const local = url ? undefined : {
 
 const node = createNode<Events>({
   cluster: "chat",
+  defaults: "1.0",
   storage: url ? postgres(url) : undefined,
   ...(secret && { secret }),
 });
@@ -194,6 +195,7 @@ import type { Events } from "./events.ts";
 async function start(...others: string[]) {
   const node: Node<Events> = createNode<Events>({
     cluster: "test",
+    defaults: "1.0",
     logLevel: "none",
   });
   const server = chatServer(node);

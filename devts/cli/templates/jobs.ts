@@ -25,6 +25,7 @@ import { texts } from "./work.ts";
 const app = mount(node, { texts });
 
 const api = gateway({
+  defaults: "1.0",
   // Everybody is the same guest, and shares its limits. Return the logged-in user here, or null.
   authorize: () => "guest",
   jobs: {
@@ -58,7 +59,12 @@ import { texts } from "./work.ts";
 
 test("the queue counts words", async () => {
   const storage = memoryStorage();
-  const node = createNode({ cluster: "test", storage, logLevel: "none" });
+  const node = createNode({
+    cluster: "test",
+    defaults: "1.0",
+    storage,
+    logLevel: "none",
+  });
   const app = mount(node, { texts });
   const id = await app.texts.add("one two  three");
   assert.equal(await app.texts.result(id), 3);

@@ -56,6 +56,7 @@ const string = {
 
 const app = mount(node, { rooms });
 const api = gateway({
+  defaults: "1.0",
   // Everybody is the same guest, and shares its limits. Return the logged-in user here, or null.
   authorize: () => "guest",
   objects: {
@@ -141,7 +142,12 @@ import { type Line, rooms } from "./room.ts";
 
 test("a new visitor sees what was said before", async () => {
   const storage = memoryStorage();
-  const node = createNode({ cluster: "test", storage, logLevel: "none" });
+  const node = createNode({
+    cluster: "test",
+    defaults: "1.0",
+    storage,
+    logLevel: "none",
+  });
   const app = mount(node, { rooms });
   await app.rooms.get("lobby").say({ name: "ada", text: "hello" });
 

@@ -17,6 +17,7 @@ if (join && !url && !voters) {
 /** This process in the cluster. */
 export const node = createNode({
   cluster: "app",
+  defaults: "1.0",
   storage,
   voters,
   ...(id && { id }),

@@ -10,6 +10,7 @@ import {
   type ActionName,
   ACTIONS,
   parametersOf,
+  RESTART,
   skippedNote,
 } from "../../admin/actions.ts";
 import { numberOf, Refusal, type Source, TIMEOUT } from "./source.ts";
@@ -123,7 +124,7 @@ export async function checkRetry(
   if (!restart) return;
   throw new Refusal(
     428,
-    `Nothing was changed: ${restart.text}. Go on only if that work is undone or may repeat.`,
+    `Nothing was changed: ${restart.cause} ${RESTART}. Go on only if that work is undone or may repeat.`,
   );
 }
 

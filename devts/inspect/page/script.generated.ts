@@ -277,24 +277,24 @@ KFLOW RUN",about:"deletes a run in any state",isFinal:!0},"workflows send":{labe
 w, or all"},"stuck discard":{label:"Discard",args:"ID",about:"deletes a stuck item, so that those behind it can follow",
 isFinal:!0}},hr="a retry of its parent repeats all its work, including its calls and the SQL of \`once\`";function gn({parent:e,
 state:t,handling:n}){return e&&t==="failed"&&n!=="handled"?\`Without this child run, \${hr}.\`:""}function yn(e){return je[e].args.split(" ").map(t=>({name:t.replace(/[^A-Z]/g,"").toLowerCase(),isOptional:t.startsWith(
-"[")}))}function T({label:e,...t}){let{isOpen:n,propose:r}=x();return n?o("button",{type:"button",onClick:()=>r(t),children:e??je[t.
-action].label}):null}function bn({proposal:e,onClose:t,onOutcome:n}){let{action:r,args:s,suggested:i=[],note:u}=e,{label:c,
-about:a,isFinal:l}=je[r],f=yn(r),p=Jt(null),[d,h]=j(!1),[_,g]=j(""),[m,y]=j(!1);te(()=>p.current?.showModal(),[]);async function b(C){
-C.preventDefault();let F=Array.from(p.current?.querySelectorAll("input")??[],({value:M})=>M);h(!0),g("");try{let M=await gr(
-{action:r,args:[...s,...F]},m);p.current?.close(),n({text:M,state:"done"})}catch(M){let Y=ge(M);if(!p.current?.open)return n(
-{text:Y,state:"failed"});g(Y),y(M instanceof ue&&M.status===428),h(!1)}}return o("dialog",{ref:p,"aria-labelledby":"ques\\
-tion",onClose:t,children:o("form",{onSubmit:b,children:[o("h2",{id:"question",children:[c,"?"]}),o("p",{children:["This ",
-a,". ",u," ",o("b",{children:l&&"It cannot be undone."})]}),o("dl",{children:s.map((C,F)=>o("div",{children:[o("dt",{children:f[F]?.
-name}),o("dd",{children:C})]},F))}),f.slice(s.length).map(({name:C,isOptional:F},M)=>o("label",{children:[C==="data"?"da\\
-ta, as JSON":C,o("input",{required:!F,defaultValue:i[M],autocapitalize:"off"})]},C)),d&&o("p",{role:"status",children:"T\\
-he action is running. It continues if you close this dialog."}),_&&o("p",{class:"bad",role:"alert",children:_}),o("p",{class:"\\
-actions",children:[o("button",{type:"button",onClick:()=>p.current?.close(),children:d?"Close":"Back"}),o("button",{type:"\\
-submit",disabled:d,class:l||m?"is-failed":"is-running",onClick:C=>m&&C.detail>1&&C.preventDefault(),children:m?\`\${c} any\\
-way\`:c})]})]})})}async function gr(e,t){try{return await fe("ui.action",{method:"POST",headers:{"x-devts":"action"},body:JSON.
-stringify({...e,isForced:t})})}catch(n){let r=n instanceof ue&&n.status===403&&yr(e,t);if(!r)throw n;return await fe(r,{
-method:"POST",headers:{"x-devts":"retry"}}),"Retried."}}function yr({action:e,args:t},n){let[r,s,i]=t.map(encodeURIComponent);
-return e==="jobs retry"?\`retry/\${r}/\${s}\`:e==="workflows retry"?\`retry-run?workflow=\${r}&id=\${s}&check=\${!n}\`:e==="topic\\
-s retry"&&i==="all"&&\`retry-messages?topic=\${r}&consumer=\${s}\`}function wn(e){let t=[...new Set(e)].sort((p,d)=>p-d),n=t.slice(1).map((p,d)=>p-(t[d]??0)),[r,s]=[0,1/0];for(let p of n.
+"[")}))}function T({label:e,...t}){let{cluster:n,propose:r}=x();return n.canRetry?o("button",{type:"button",onClick:()=>r(t),children:e??
+je[t.action].label}):null}function bn({proposal:e,onClose:t,onOutcome:n}){let{action:r,args:s,suggested:i=[],note:u}=e,{
+label:c,about:a,isFinal:l}=je[r],f=yn(r),p=Jt(null),[d,h]=j(!1),[_,g]=j(""),[m,y]=j(!1);te(()=>p.current?.showModal(),[]);
+async function b(C){C.preventDefault();let F=Array.from(p.current?.querySelectorAll("input")??[],({value:M})=>M);h(!0),g(
+"");try{let M=await gr({action:r,args:[...s,...F]},m);p.current?.close(),n({text:M,state:"done"})}catch(M){let Y=ge(M);if(!p.
+current?.open)return n({text:Y,state:"failed"});g(Y),y(M instanceof ue&&M.status===428),h(!1)}}return o("dialog",{ref:p,
+"aria-labelledby":"question",onClose:t,children:o("form",{onSubmit:b,children:[o("h2",{id:"question",children:[c,"?"]}),
+o("p",{children:["This ",a,". ",u," ",o("b",{children:l&&"It cannot be undone."})]}),o("dl",{children:s.map((C,F)=>o("di\\
+v",{children:[o("dt",{children:f[F]?.name}),o("dd",{children:C})]},F))}),f.slice(s.length).map(({name:C,isOptional:F},M)=>o(
+"label",{children:[C==="data"?"data, as JSON":C,o("input",{required:!F,defaultValue:i[M],autocapitalize:"off"})]},C)),d&&
+o("p",{role:"status",children:"The action is running. It continues if you close this dialog."}),_&&o("p",{class:"bad",role:"\\
+alert",children:_}),o("p",{class:"actions",children:[o("button",{type:"button",onClick:()=>p.current?.close(),children:d?
+"Close":"Back"}),o("button",{type:"submit",disabled:d,class:l||m?"is-failed":"is-running",onClick:C=>m&&C.detail>1&&C.preventDefault(),
+children:m?\`\${c} anyway\`:c})]})]})})}async function gr(e,t){try{return await fe("ui.action",{method:"POST",headers:{"x-d\\
+evts":"action"},body:JSON.stringify({...e,isForced:t})})}catch(n){let r=n instanceof ue&&n.status===403&&yr(e,t);if(!r)throw n;
+return await fe(r,{method:"POST",headers:{"x-devts":"retry"}}),"Retried."}}function yr({action:e,args:t},n){let[r,s,i]=t.
+map(encodeURIComponent);return e==="jobs retry"?\`retry/\${r}/\${s}\`:e==="workflows retry"?\`retry-run?workflow=\${r}&id=\${s}\\
+&check=\${!n}\`:e==="topics retry"&&i==="all"&&\`retry-messages?topic=\${r}&consumer=\${s}\`}function wn(e){let t=[...new Set(e)].sort((p,d)=>p-d),n=t.slice(1).map((p,d)=>p-(t[d]??0)),[r,s]=[0,1/0];for(let p of n.
 toSorted((d,h)=>d-h)){if(p>=1e4&&p>4*r){s=p;break}r+=p}let i=n.filter(p=>p>=s).length,u=1-Math.min(.6,i*.14),c=i>0?1-u*Math.
 min(1,r/100):0,a=new Map,l=0;return{stretches:n.map((p,d)=>{let[h=0,_]=[t[d],p>=s],g=_?c/i:(1-c)*p/r,m={from:h,length:p,
 left:l,width:g,isFolded:_};return a.set(h+p,l+=g),m}),placeOf:p=>a.get(p)??0}}function K(e){if(e<1e3)return\`\${Math.max(0,
@@ -442,20 +442,21 @@ function Ir({route:e,run:t}){let n=[e.name,e.id],r=t.steps.find(({kind:s,state:i
 w,{children:[(t.state==="failed"||t.state==="blocked")&&o(Ue,{route:e,item:t}),t.ended===null&&o(w,{children:[o(T,{action:"\\
 workflows send",args:n,suggested:[r?.name.replace(/#\\d+$/,"")??""]}),o(T,{action:"workflows cancel",args:n})]}),o(T,{action:"\\
 workflows remove",args:n,note:gn(t)})]})}var jr={workflows:[An,En],queues:[Nn,Pn],topics:[Fn,Mn],objects:[xn,Sn]};function In({status:e,error:t,route:n}){let{cluster:r,
-outages:s,others:i}=e,u=r.canRetry===!0,[c,a]=j(null),[l,f]=j(null),[p,d]=j(0),h=JSON.stringify([n.page,n.name,n.id]),_=n.
-page==="search"?n.filter:"",g=s.length+i.length;te(()=>{document.title=[_,n.id,n.name,r.cluster,"devts"].filter(Boolean).
-join(" \\u2013 "),f(null),a(null),document.querySelector("main")?.focus({preventScroll:!0})},[h,_]),te(()=>{c&&f(null)},[
-c]),te(()=>{scrollTo(0,0)},[h,n.after]);function m(y){f(y),d(b=>b+1)}return o(ut.Provider,{value:{...e,isOpen:u,changes:p,
-propose:a},children:[o("header",{children:[o("b",{children:r.cluster}),o("nav",{class:"tabs","aria-label":"Main",children:[
-o("a",{href:"#/","aria-current":n.page!=="nodes",children:["Application"," ",g>0&&o("span",{class:"badge is-failed",title:"\\
-Problems",children:g})]}),o("a",{href:"#/nodes","aria-current":n.page==="nodes",children:"Nodes"})]}),u&&o(pe,{id:"searc\\
-h",label:"Search a key, an id or a label",text:_,to:y=>y?re(y):"#/"})]}),o("main",{tabIndex:-1,children:[t&&o("p",{id:"s\\
-tatus",class:"notice is-failed",role:"alert",children:t}),o(vn,{}),o(Dr,{route:n},h)]}),o("footer",{children:["Seen from\\
- ",o(D,{id:r.self})]}),o("p",{id:"result",role:"status",children:l&&o("span",{class:\`notice is-\${l.state}\`,children:l.text})}),
-c&&o(bn,{proposal:c,onClose:()=>a(null),onOutcome:m})]})}function Dr({route:e}){let{features:t,isOpen:n}=x(),{page:r,name:s,
-id:i}=e;if(r==="nodes")return o(Ee,{});if(r==="search")return n?o(On,{route:e}):o(B,{});let u=Fe.find(f=>f===r);if(!u||!s)
-return o(Cn,{});let[c,a]=jr[u];if(i)return o(a,{route:e});let l=t.find(f=>f.kind===u&&f.name===s)??{kind:u,name:s,href:"",
-note:"no figures",figures:{},reports:[]};return o(c,{route:e,feature:l})}function jn(e,t){let n=e.nodes.every(({member:r,view:s})=>s||r==="failed");return[...Br(e),...n?t.flatMap(Wr):[],...t.filter(
+outages:s,others:i}=e,u=r.canRetry===!0||r.isReadOnly===!0,[c,a]=j(null),[l,f]=j(null),[p,d]=j(0),h=JSON.stringify([n.page,
+n.name,n.id]),_=n.page==="search"?n.filter:"",g=s.length+i.length;te(()=>{document.title=[_,n.id,n.name,r.cluster,"devts"].
+filter(Boolean).join(" \\u2013 "),f(null),a(null),document.querySelector("main")?.focus({preventScroll:!0})},[h,_]),te(()=>{
+c&&f(null)},[c]),te(()=>{scrollTo(0,0)},[h,n.after]);function m(y){f(y),d(b=>b+1)}return o(ut.Provider,{value:{...e,isOpen:u,
+changes:p,propose:a},children:[o("header",{children:[o("b",{children:r.cluster}),o("nav",{class:"tabs","aria-label":"Mai\\
+n",children:[o("a",{href:"#/","aria-current":n.page!=="nodes",children:["Application"," ",g>0&&o("span",{class:"badge is\\
+-failed",title:"Problems",children:g})]}),o("a",{href:"#/nodes","aria-current":n.page==="nodes",children:"Nodes"})]}),u&&
+o(pe,{id:"search",label:"Search a key, an id or a label",text:_,to:y=>y?re(y):"#/"})]}),o("main",{tabIndex:-1,children:[
+t&&o("p",{id:"status",class:"notice is-failed",role:"alert",children:t}),o(vn,{}),o(Dr,{route:n},h)]}),o("footer",{children:[
+"Seen from ",o(D,{id:r.self}),r.isReadOnly&&". Read-only: for actions, pass allowActions: true to inspect()."]}),o("p",{
+id:"result",role:"status",children:l&&o("span",{class:\`notice is-\${l.state}\`,children:l.text})}),c&&o(bn,{proposal:c,onClose:()=>a(
+null),onOutcome:m})]})}function Dr({route:e}){let{features:t,isOpen:n}=x(),{page:r,name:s,id:i}=e;if(r==="nodes")return o(
+Ee,{});if(r==="search")return n?o(On,{route:e}):o(B,{});let u=Fe.find(f=>f===r);if(!u||!s)return o(Cn,{});let[c,a]=jr[u];
+if(i)return o(a,{route:e});let l=t.find(f=>f.kind===u&&f.name===s)??{kind:u,name:s,href:"",note:"no figures",figures:{},
+reports:[]};return o(c,{route:e,feature:l})}function jn(e,t){let n=e.nodes.every(({member:r,view:s})=>s||r==="failed");return[...Br(e),...n?t.flatMap(Wr):[],...t.filter(
 ({reports:r})=>r.length>0).flatMap(Ur)]}function Wr({kind:e,name:t,href:n,reports:r}){let s=I(r,c=>c.waiting),i=r.some(({
 owned:c,ownerless:a})=>c+a>0);if(e!=="objects"||s===0||i)return[];let u=\` has no owner, and \${L(s,"waiting call")}\`;return[
 {isSevere:!0,symptom:"unavailable",parts:[{name:t,href:n},u]}]}function Ur({name:e,href:t,reports:n}){let r=[],s=Math.max(

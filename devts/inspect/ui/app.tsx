@@ -30,7 +30,7 @@ export function App(
   { status, error, route }: { status: Status; error: string; route: Route },
 ): VNode {
   const { cluster, outages, others } = status;
-  const isOpen = cluster.canRetry === true;
+  const isOpen = cluster.canRetry === true || cluster.isReadOnly === true;
   const [proposal, propose] = useState<Proposal | null>(null);
   const [result, setResult] = useState<Outcome | null>(null);
   const [changes, setChanges] = useState(0);
@@ -85,6 +85,8 @@ export function App(
       </main>
       <footer>
         Seen from <NodeName id={cluster.self} />
+        {cluster.isReadOnly &&
+          ". Read-only: for actions, pass allowActions: true to inspect()."}
       </footer>
       <p id="result" role="status">
         {result && (

@@ -3,8 +3,10 @@ import type { Scope } from "@devts/node";
 import { commitOfCaller } from "@devts/node/objects/internal";
 import {
   optionsError,
+  propertiesOf,
   quoted,
   reasonOf,
+  warnOfIgnored,
   warnOfUnknown,
 } from "@devts/node/internal";
 import { ObjectError, TimeoutError } from "@devts/node/objects";
@@ -283,13 +285,19 @@ export class QueueControl<T, R> {
     });
   }
 
-  retryAll(...others: unknown[]): Promise<number> {
+  retryAll(...options: unknown[]): Promise<number> {
     const what = `Cannot retry the failed jobs of "${this.name}": `;
-    return this.#run(what, others, () =>
-      this.#changeAll(
+    return this.#run(what, options, async () => {
+      const given = propertiesOf(options[0]);
+      const { includeHandled = false } = given;
+      warnOfIgnored(this.#scope.logger, given, { includeHandled: true });
+      checkChoice(`${what}includeHandled`, includeHandled, [true, false]);
+      const method = includeHandled ? "retryWithHandled" : "retrySome";
+      return await this.#changeAll(
         what,
-        (cursor) => this.#client.queue.retrySome(cursor),
-      ));
+        (cursor) => this.#client.queue[method](cursor),
+      );
+    });
   }
 
   promoteAll(...others: unknown[]): Promise<number> {

@@ -6,6 +6,7 @@ import {
   type EffectResult,
   propertiesOf,
   reasonOf,
+  setBounded,
   TEST_TIME,
 } from "@devts/node/internal";
 import { pause } from "@devts/routing/clock";
@@ -54,6 +55,14 @@ const MAX_INHERITED = 3;
 const MAX_BEGINS = 20;
 /** Number of round trips for which a commit waits for statements that the function has not awaited. */
 const MAX_STRAGGLING = 100;
+/** Maximum number of postponed calls whose conflicts a node remembers. The oldest one then counts from 0 again. */
+const MAX_POSTPONED = 10_000;
+
+/** The conflicts of some work in a row, and the highest number of transactions that ran beside it. */
+interface Contention {
+  conflicts: number;
+  rivals: number;
+}
 
 /** The state that the calls of one node share. */
 export interface CallContext {
@@ -65,6 +74,8 @@ export interface CallContext {
   readonly keep: number;
   /** The pools whose functions have changed to a role that cannot store a result. */
   readonly changingRoles: WeakSet<Turns>;
+  /** The calls whose handlers run again, by their first receipts. */
+  readonly postponed: Map<string, Contention>;
   readonly counters: Record<
     | "receiptsWritten"
     | "receiptsFound"
@@ -114,8 +125,7 @@ export class EffectCall {
     test: 0,
   };
   #failedBegins = 0;
-  #conflicts = 0;
-  #rivals = 0;
+  readonly #contention: Contention;
 
   /** @throws {TypeError} If the database of the request is no pool. */
   constructor(context: CallContext, request: EffectRequest) {
@@ -131,13 +141,22 @@ export class EffectCall {
     );
     this.#all = pieces.map((piece) => idOf(source, piece));
     this.#ids = [...new Set(this.#all)];
+    const earlier = context.postponed.get(this.#firstId);
+    context.postponed.delete(this.#firstId);
+    this.#contention = earlier ?? { conflicts: 0, rivals: 0 };
+    // A test rolls the same work back only once.
+    if (earlier) this.#refusals.test++;
+  }
+
+  get #firstId(): string {
+    return this.#ids[0] ?? "0";
   }
 
   async run(): Promise<EffectAnswer> {
-    const { node: { clock, random }, tokens } = this.#context;
+    const { node: { clock, random }, tokens, postponed } = this.#context;
     for (;;) {
       const one: Try = {
-        token: newToken(this.#ids[0] ?? "0", random),
+        token: newToken(this.#firstId, random),
         signal: this.#signal,
         clock,
         areBusy: (all) => tokens.areBusy(all),
@@ -152,6 +171,12 @@ export class EffectCall {
       } catch (error) {
         const answer = await this.#failed(one, error);
         if (answer !== "again") return answer;
+      }
+      // The function may have used up or changed values of its handler.
+      const hasWorked = ["working", "committing"].includes(one.phase);
+      if (hasWorked && this.#request.conflictRetry === "handler") {
+        setBounded(postponed, this.#firstId, this.#contention, MAX_POSTPONED);
+        return "repeat";
       }
     }
   }
@@ -399,13 +424,14 @@ export class EffectCall {
     const { node, counters } = this.#context;
     this.#request.rolledBack?.();
     counters.onceConflicts++;
-    this.#rivals = Math.max(this.#rivals, this.#turns.running);
-    const limit = CONFLICTS.least + CONFLICTS.perRival * this.#rivals;
-    if (++this.#conflicts >= limit) {
-      warnOfConflicts(node, this.#conflicts);
+    const seen = this.#contention;
+    seen.rivals = Math.max(seen.rivals, this.#turns.running);
+    const limit = CONFLICTS.least + CONFLICTS.perRival * seen.rivals;
+    if (++seen.conflicts >= limit) {
+      warnOfConflicts(node, seen.conflicts);
       throw error;
     }
-    await pauseAfterConflict(this.#conflicts - 1, node, this.#signal);
+    await pauseAfterConflict(seen.conflicts - 1, node, this.#signal);
     return "again";
   }
 

@@ -59,6 +59,7 @@ export class PostgresEffects implements EffectStore {
       tokens: new Tokens(database, context),
       keep: this.#sweeper.keep,
       changingRoles: new WeakSet(),
+      postponed: new Map(),
       counters: this.counters,
     };
   }

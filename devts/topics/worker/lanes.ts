@@ -238,8 +238,8 @@ export class Lanes {
         now = clock.now();
         this.#returned(lane, result, now - start);
         size = Math.min(2 * size, rules.batchSize);
-      } catch (error) {
-        call.thrown();
+      } catch (thrown) {
+        const error = call.thrown(thrown);
         now = clock.now();
         this.#thrown(lane, error, now - start);
         size = Math.ceil(tasks.length / 2);

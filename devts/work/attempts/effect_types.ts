@@ -13,11 +13,20 @@ type Publish = Publisher["publish"];
 /** Options of `once`. */
 export interface OnceOptions {
   /**
-   * Isolation level of the transaction. After a serialization failure or a deadlock, `work` runs again.
+   * Isolation level of the transaction.
    *
    * @default {that of the connection}
    */
   readonly isolation?: "read committed" | "repeatable read" | "serializable";
+  /**
+   * The code that runs again after a serialization failure or a deadlock. Neither choice uses an attempt.
+   *
+   * - `"handler"`: `once` rejects with a `RetryLater`, and the whole handler runs again, even if it catches that.
+   * - `"function"`: only `work` runs again, so it must not use up or change values from outside, such as a stream.
+   *
+   * @default {"handler" if the node has `defaults: "1.0"`, otherwise "function"}
+   */
+  readonly conflictRetry?: "handler" | "function";
   /**
    * The pool of `pg` behind a database that hides it, such as Kysely. With it, `once` leaves connections to your other
    * queries, and can terminate a connection that does not answer.

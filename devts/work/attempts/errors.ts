@@ -66,3 +66,12 @@ export class RetryLater extends Error {
     this.delay = Math.max(0, ms);
   }
 }
+
+/** The rejection of a `once` whose handler must run again. It ends the attempt, even if the handler catches it. */
+export class RepeatHandler extends RetryLater {
+  constructor() {
+    super(0);
+    this.message =
+      "once() was rolled back, as after a deadlock or a serialization failure, so its handler runs again";
+  }
+}

@@ -126,10 +126,13 @@ export class TimedCall {
     return this.effects?.commit;
   }
 
-  /** Ends the attempt after its handler has thrown. */
-  thrown(): void {
+  /** Ends the attempt after its handler has thrown. Returns the error that decides what follows. */
+  thrown(error: unknown): unknown {
     this.#hasEnded = true;
     this.effects?.abort();
+    return this.effects && !this.#abortReason
+      ? this.effects.errorFor(error)
+      : error;
   }
 
   /** Aborts the signal. The handler decides whether it stops. */

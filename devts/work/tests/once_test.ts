@@ -24,7 +24,12 @@ import { eventually, Log } from "../../../node/tests/_support.ts";
 import { faultTest, type Test } from "../../../tools/_depth.ts";
 import { metricsOf } from "../../inspect/metrics.ts";
 import { pieceOf as pieceOfJob } from "../../jobs/identity.ts";
-import { type Once, PermanentError, RetryLater } from "../../jobs/mod.ts";
+import {
+  type Once,
+  type OnceOptions,
+  PermanentError,
+  RetryLater,
+} from "../../jobs/mod.ts";
 import { DatabaseAddress } from "../../postgres/_proxy.ts";
 import { Postgres, POSTGRES_BIN, sql } from "../../postgres/_server.ts";
 import { grantSql, migrationSql } from "../../postgres/schema.ts";
@@ -35,6 +40,8 @@ import { type Parts, PATIENT, REAL, Shop } from "./_once.ts";
 
 const { backoff: _, ...TOPIC } = PATIENT;
 const HOUR = 3_600_000;
+const CONFLICT = "do 'begin raise serialization_failure; end'";
+const WHOLE: OnceOptions = { conflictRetry: "handler" };
 
 /** A change of the schema, or of a module that one of the {@linkcode Parts} uses. */
 type Fault =
@@ -825,7 +832,7 @@ const RULES: Readonly<Record<string, Rule>> = {
     async check(shop, address) {
       const { instance, outbox } = shop.backend;
       const answer = await attempt(shop, HOUR, () => Promise.resolve());
-      assert(answer !== "fenced");
+      assert(typeof answer === "object");
       for (const losses of [0, 1]) {
         const { number } = instance;
         address.moveTo(null);
@@ -1065,6 +1072,118 @@ const RULES: Readonly<Record<string, Rule>> = {
         /^devts_once_conflicts_total.* 50$/m,
       );
     },
+  },
+
+  "26: a conflict repeats the handler of a job, a message, a batch or a step, whatever that catches":
+    {
+      async check(shop) {
+        const reactions = ["rethrows", "returns", "fails", "tries"];
+        const calls: string[] = [];
+        async function handle(
+          kind: string,
+          reaction: string,
+          once: (
+            pool: pg.Pool,
+            work: (tx: pg.PoolClient, unseen?: unknown) => Promise<void>,
+            options: OnceOptions,
+          ) => Promise<unknown>,
+        ): Promise<void> {
+          const item = `${kind}-${reaction}`;
+          const stream = [item].values();
+          const isFirst = !calls.includes(item);
+          calls.push(item);
+          const sell = (): Promise<unknown> =>
+            once(shop.pool, async (tx, _) => {
+              for (const line of stream) {
+                await shop.sell(tx, line);
+                if (isFirst) await tx.query(CONFLICT);
+              }
+            }, WHOLE);
+          await sell().catch((error) => {
+            if (reaction === "rethrows") throw error;
+            if (reaction === "fails") throw new PermanentError("no");
+            if (reaction === "tries") return sell();
+          });
+        }
+        const { node, parts } = shop;
+        const one = { attempts: 1 };
+        const queue = node.use(
+          "queue",
+          parts.jobs<string>({ ...PATIENT, ...one }),
+        );
+        queue.work((data, { once }) => handle("job", data, once));
+        const sales = node.use("sales", parts.topic<string>(TOPIC));
+        sales.consume(
+          "one",
+          (data, { once }) => handle("message", data, once),
+          one,
+        );
+        sales.consumeBatches(
+          "all",
+          ([first], { once }) => handle("batch", first?.data ?? "", once),
+          { ...one, batchSize: 1 },
+        );
+        const flow = node.use(
+          "flow",
+          parts.workflow(
+            (step, data: string) =>
+              step.do("sell", one, ({ once }) => handle("step", data, once)),
+            PATIENT,
+          ),
+        );
+        const key = "ordered";
+        await sales.publishMany(reactions.map((data) => ({ data, key })));
+        const ids = await queue.addMany(
+          reactions.map((data) => ({ data, key })),
+        );
+        await Promise.allSettled(ids.map((id) => queue.result(id)));
+        for (const data of reactions) {
+          await flow.result(await flow.start(data)).catch(() => {});
+        }
+        for (const name of ["one", "all"]) {
+          await sales.consumer(name).caughtUp();
+        }
+        for (const kind of ["job", "message", "batch", "step"]) {
+          assertEquals(
+            calls.filter((item) => item.startsWith(kind)),
+            reactions.flatMap((one) => [`${kind}-${one}`, `${kind}-${one}`]),
+          );
+        }
+        assertEquals(await shop.sold(), [...new Set(calls)].sort().join(" "));
+        assertMatch(shop.log.of("warn").join(), /has caught the RetryLater/);
+      },
+      faults: [
+        ['return "repeat";', "", "postgres", "effect_call.ts"],
+        [
+          "if (this.#repeat) throw this.errorFor(null);",
+          "",
+          "jobs",
+          "effects.ts",
+        ],
+        ["if (this.#repeat) throw this.#repeat;", "", "workflow", "effects.ts"],
+        ["return this.#repeat;", "return thrown;", "jobs", "effects.ts"],
+      ],
+    },
+
+  "27: the conflicts of a repeated handler count together": {
+    async check(shop) {
+      const queue = shop.node.use(
+        "queue",
+        shop.parts.jobs<null, unknown>({ ...PATIENT, attempts: 1 }),
+      );
+      let calls = 0;
+      queue.work((_, { once }) =>
+        ++calls > 50 || once(shop.pool, (tx) => tx.query(CONFLICT), WHOLE)
+      );
+      await assertRejects(
+        async () => queue.result(await queue.add(null)),
+        Error,
+        "serialization_failure",
+      );
+      assertEquals(calls, 50);
+      assertMatch(shop.log.of("warn").join(), /gives up after 50/);
+    },
+    faults: [["earlier ?? ", "", "postgres", "effect_call.ts"]],
   },
 
   "a function can wait for a call that needs the spare connection": {

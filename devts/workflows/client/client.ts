@@ -1,9 +1,11 @@
 /** The methods of a workflow, on any node. */
 import {
+  internalsOf,
   isUnderTestClock,
   type NewOutboxRow,
   propertiesOf,
   quoted,
+  warnOfIgnored,
   warnOfUnknown,
 } from "@devts/node/internal";
 import {
@@ -30,11 +32,13 @@ import {
 import type { OutboxPump } from "../../work/outbox/pump.ts";
 import { transactionOf } from "../../postgres/transactions.ts";
 import { OUTCOME, type RunOutcome, WORKFLOW } from "../admin/registry.ts";
+import { WorkflowCommands } from "../admin/workflow_commands.ts";
 import { awaitedDepth } from "../depth.ts";
-import { conflictOf, WorkflowError } from "../errors.ts";
+import { ChildRestartError, conflictOf, WorkflowError } from "../errors.ts";
 import {
   CHECKED_SEND_OPTIONS,
   RESULT_OPTIONS,
+  RETRY_OPTIONS,
   SEND_OPTIONS,
   START_OPTIONS,
 } from "../options.ts";
@@ -328,19 +332,34 @@ export class WorkflowClient<I, R> implements Workflow<I, R>, RunSearch {
     });
   }
 
-  retry(id: string, ...others: unknown[]): Promise<boolean> {
-    const retry = async (runner: Remote<Runner>): Promise<boolean> =>
-      await runner.retry() !== null;
-    return this.#call("retry", id, others, retry);
+  retry(id: string, ...options: unknown[]): Promise<boolean> {
+    const { scope, timeout } = this.#context;
+    return this.#call("retry", id, options, async (runner, what) => {
+      const given = propertiesOf(options[0]);
+      const { restart = internalsOf(scope).node.defaults.restart } = given;
+      warnOfIgnored(scope.logger, given, RETRY_OPTIONS);
+      checkChoice(`${what}restart`, restart, [true, false]);
+      const found = !restart &&
+        await new WorkflowCommands(scope).findRestart(this.name, id, timeout);
+      if (!found) return await runner.retry() !== null;
+      throw new ChildRestartError(
+        id,
+        `${what}${found.cause} a retry of ${
+          quoted(id)
+        } repeats all the child's work, including its calls and the SQL of \`once\`. If that work is undone or may repeat, pass { restart: true }`,
+      );
+    });
   }
 
   retryPlan(id: string): Promise<RetryPlan | null> {
-    const { ruleSet } = this.#context.rules;
+    const { scope, rules: { ruleSet } } = this.#context;
+    const confirmsRestarts = ruleSet.confirmsRestarts ||
+      !internalsOf(scope).node.defaults.restart;
     return this.#call(
       "read",
       id,
       [],
-      (runner) => readRetryPlan(runner, ruleSet),
+      (runner) => readRetryPlan(runner, { ...ruleSet, confirmsRestarts }),
     );
   }
 

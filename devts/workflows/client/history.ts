@@ -53,15 +53,19 @@ async function readRows(
 /** Returns `null` if there is no run. */
 export async function readRetryPlan(
   runner: Remote<Runner>,
-  { confirmsRestarts }: RuleSet,
+  { confirmsRestarts, cancelLasts }: RuleSet,
 ): Promise<RetryPlan | null> {
   const read = await readRows(runner);
   if (!read) return null;
   const children = [...read.rows].flatMap(([name, row]) => {
     if (!name.startsWith(STEP)) return [];
     // The name of a row tells its type.
-    const { child, isRetriable } = row as StepRow;
-    return isRetriable && child?.kind === "run" ? [childOf(child)] : [];
+    const { child, isRetriable, order } = row as StepRow;
+    // If the failure has overtaken a cancel that does not last, the stopped children start again too.
+    const resumes = !cancelLasts && order === undefined && child?.hasStopped;
+    return (isRetriable || resumes) && child?.kind === "run"
+      ? [childOf(child)]
+      : [];
   });
   return { state: read.first.summary.state, children, confirmsRestarts };
 }

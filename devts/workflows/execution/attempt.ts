@@ -134,8 +134,8 @@ export class Attempt {
       const commit = this.commit = this.#timed.returned();
       if (commit && !this.#context.rely(commit)) throw new RetryLater(0);
       attempted = this.#returned(result);
-    } catch (error) {
-      this.#timed.thrown();
+    } catch (thrown) {
+      const error = this.#timed.thrown(thrown);
       attempted = this.#isAborted ? aborted : this.#thrown(error);
     }
     cancelAbort?.();

@@ -94,6 +94,17 @@ testRule("until the parent has decided, retryAll skips them", async (lab) => {
   fault: '"pending" ? "unhandled"',
 });
 
+Deno.test("includeHandled retries a job once its parent has decided", async () => {
+  await using lab = new Lab();
+  const { flow, payments, handlings } = await shopOf(lab, awaitPacking);
+  assertEquals(await payments.retryAll({ includeHandled: true }), 0);
+  await flow.send("order", "packed");
+  assertEquals(await handlings(), ["handled", "handled"]);
+  assertEquals(await payments.retryAll({ includeHandled: false }), 0);
+  assertEquals(await payments.retryAll({ includeHandled: true }), 1);
+  assertEquals(await handlings(), ["handled", undefined]);
+});
+
 Deno.test("they are dead letters if the parent fails too, until its retry goes on", async () => {
   await using lab = new Lab();
   let catches = false;
@@ -197,6 +208,13 @@ Deno.test("a long queue takes verdicts for jobs that are not in memory", async (
   const later = [totals, { ...totals, failed: 1 }, { ...totals, last: 999 }];
   assertEquals(later.map(handledOf), [40, 0, 0]);
   assertEquals(await clock.settle(client.retryAll()), 1);
+  await clock.pass(5_000);
+  const { failed: left } = await clock.settle(client.stats());
+  assert(left >= 40);
+  assertEquals(
+    await clock.settle(client.retryAll({ includeHandled: true })),
+    left,
+  );
   await clock.settle(client.removeAll("failed"));
   assertEquals((await clock.settle(client.stats())).handled, undefined);
 });

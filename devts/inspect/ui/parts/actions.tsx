@@ -15,12 +15,12 @@ import {
   useSession,
 } from "./session.ts";
 
-/** Shows nothing without a credential. */
+/** Shows nothing unless the server allows actions. */
 export function Action(
   { label, ...proposal }: Proposal & { label?: string },
 ): VNode | null {
-  const { isOpen, propose } = useSession();
-  if (!isOpen) return null;
+  const { cluster, propose } = useSession();
+  if (!cluster.canRetry) return null;
   return (
     <button type="button" onClick={() => propose(proposal)}>
       {label ?? ACTIONS[proposal.action].label}

@@ -24,7 +24,7 @@ export interface Proposal {
 }
 
 export interface Session extends Status {
-  /** `true` if the dashboard has a credential, so that it shows data and offers actions. */
+  /** `true` if the dashboard has a credential, so that it shows data. */
   readonly isOpen: boolean;
   /** Number of actions so far. Each one reloads the data. */
   readonly changes: number;

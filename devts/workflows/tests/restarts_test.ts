@@ -1,0 +1,107 @@
+/** With `restart: false`, `retry` lets no child run repeat its work. */
+import { assert, assertEquals, assertRejects } from "@std/assert";
+import { createNode, type Node } from "@devts/devts";
+import { memoryStorage } from "@devts/devts/storage";
+import { memory } from "@devts/devts/transport/memory";
+import { eventually } from "../../../node/tests/_support.ts";
+import { ChildRestartError, type Workflow, workflow } from "../mod.ts";
+import { Lab } from "./_lab.ts";
+
+const KEEP = { restart: false };
+
+Deno.test("retry continues a failed grandchild, and refuses if it is removed or cancelled", async () => {
+  for (const fate of ["failed", "removed", "cancelled"]) {
+    await using lab = new Lab();
+    let isUp = false;
+    const flow: Workflow<void, unknown> = await lab.deploy(
+      async (step): Promise<unknown> => {
+        const id = `${step.runId}.1`;
+        if (id.length < 6) {
+          return await step.call("down", flow, undefined, { id });
+        }
+        await step.do("charge", () => lab.seen.push("charge"));
+        await step.sleep("pack", 1_000);
+        await step.do("ship", { attempts: 1 }, () => assert(isUp));
+      },
+    );
+    await flow.start(undefined, { id: "1" });
+    await lab.clock.advance(0);
+    if (fate === "cancelled") await flow.cancel("1.1.1");
+    await lab.clock.advance(1_000);
+    if (fate === "removed") await flow.remove("1.1.1");
+    isUp = true;
+    if (fate === "failed") assert(await flow.retry("1", KEEP));
+    else {
+      const { id } = await assertRejects(
+        () => flow.retry("1", KEEP),
+        ChildRestartError,
+        `"1.1.1" of "flow" was ${fate}`,
+      );
+      assertEquals(id, "1");
+    }
+    await lab.clock.advance(1_000);
+    assertEquals(
+      (await flow.get("1"))?.state,
+      fate === "failed" ? "done" : "failed",
+    );
+    assertEquals(lab.seen, ["charge"]);
+    assertEquals(await flow.retry("unknown", KEEP), false);
+  }
+});
+
+Deno.test("it refuses for a child that a cancel has stopped before the run failed", async () => {
+  await using lab = new Lab();
+  const slow = Promise.withResolvers<void>();
+  const flow: Workflow<void, unknown> = await lab.deploy((
+    step,
+  ): Promise<unknown> =>
+    step.runId === "child" ? step.waitFor("never") : Promise.all([
+      step.call("sell", flow, undefined, { id: "child" }),
+      step.do("slow", () => slow.promise).then(() =>
+        Promise.reject(new Error("no"))
+      ),
+    ])
+  );
+  const id = await flow.start();
+  await eventually(async () => await flow.get("child") !== null);
+  await flow.cancel(id);
+  await eventually(async () =>
+    (await flow.get("child"))?.state === "cancelled"
+  );
+  slow.resolve();
+  await lab.clock.advance(0);
+  await assertRejects(
+    () => flow.retry(id, KEEP),
+    ChildRestartError,
+    "was cancelled",
+  );
+});
+
+Deno.test("a node without the workflow of the child asks one that has it", async () => {
+  const transport = memory();
+  const newNode = (more = {}): Node =>
+    createNode({ cluster: "shop", transport, logLevel: "none", ...more });
+  await using server = newNode({ storage: memoryStorage() });
+  await using web = newNode();
+  const sales = server.use(
+    "sales",
+    workflow(() => Promise.reject(new Error("no"))),
+  );
+  const order = workflow((step) =>
+    step.call("sell", sales, undefined, { id: "sale" })
+  );
+  server.use("orders", order);
+  const orders = web.use("orders", order);
+  await server.start({ listen: "memory://server" });
+  await web.start({ listen: "memory://web", join: "memory://server" });
+  const id = await orders.start();
+  await assertRejects(() => orders.result(id));
+  assert(await orders.retry(id, KEEP));
+  await assertRejects(() => orders.result(id));
+  await sales.remove("sale");
+  await assertRejects(
+    () => orders.retry(id, KEEP),
+    ChildRestartError,
+    "was removed",
+  );
+});

@@ -1,0 +1,48 @@
+/**
+ * A release never changes the default of an option, as an application may rely on it. Instead, the application chooses
+ * safer defaults with `defaults`. Only this file reads that value: all other code gets the defaults of ordinary options.
+ *
+ * A released value never changes its meaning. `docs/reference/defaults.md` shows this table.
+ */
+import { quoted } from "./options.ts";
+
+/** The defaults that depend on `defaults`, by the names of their options. */
+export interface OptionDefaults {
+  /** An option of `gateway`. */
+  readonly allowAnonymous: boolean;
+  /** An option of `inspect`. */
+  readonly allowActions: boolean;
+  /** An option of a workflow's `retry`. */
+  readonly restart: boolean;
+  /** An option of `once`. */
+  readonly conflictRetry: "function" | "handler";
+}
+
+const ORIGINAL: OptionDefaults = {
+  allowAnonymous: true,
+  allowActions: true,
+  restart: true,
+  conflictRetry: "function",
+};
+
+const V1_0: OptionDefaults = {
+  allowAnonymous: false,
+  allowActions: false,
+  restart: false,
+  conflictRetry: "handler",
+};
+
+/**
+ * Returns the defaults for a value of the option `defaults`.
+ *
+ * @throws {TypeError} If the value is unknown.
+ */
+export function optionDefaults(version: unknown): OptionDefaults {
+  if (version === undefined) return ORIGINAL;
+  if (version === "1.0") return V1_0;
+  throw new TypeError(
+    `Cannot use the defaults ${
+      quoted(version)
+    }: this release of devts knows only the string "1.0"`,
+  );
+}

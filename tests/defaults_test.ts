@@ -1,0 +1,204 @@
+/** Observes each row of `docs/reference/defaults.md` in an application: without `defaults`, with it, and with the option. */
+import {
+  assert,
+  assertEquals,
+  assertMatch,
+  assertRejects,
+  assertThrows,
+} from "@std/assert";
+import pg from "pg";
+import { createNode, type Node, type NodeOptions } from "@devts/devts";
+import { define, mount } from "@devts/devts/define";
+import { gateway } from "@devts/devts/gateway";
+import { inspect } from "@devts/devts/inspect";
+import { jobs } from "@devts/devts/jobs";
+import { memoryStorage, type Storage } from "@devts/devts/storage";
+import { postgres } from "@devts/devts/storage/postgres";
+import { memory } from "@devts/devts/transport/memory";
+import { ChildRestartError } from "@devts/devts/workflows";
+import { Postgres, POSTGRES_BIN } from "../devts/postgres/_server.ts";
+import type { OptionDefaults } from "../node/common/defaults.ts";
+
+type Defaults = NodeOptions["defaults"];
+
+/** Runs an application, and returns the value of the option that its behaviour shows. */
+type Probes = {
+  readonly [N in keyof OptionDefaults]: (
+    defaults: Defaults,
+    options: Partial<Pick<OptionDefaults, N>>,
+  ) => Promise<OptionDefaults[N]>;
+};
+
+/** The values without `defaults`, and with "1.0". A released column never changes. */
+const TABLE = {
+  allowAnonymous: [true, false],
+  allowActions: [true, false],
+  restart: [true, false],
+  conflictRetry: ["function", "handler"],
+} satisfies {
+  [N in keyof OptionDefaults]: [OptionDefaults[N], OptionDefaults[N]];
+};
+
+function newNode(defaults: Defaults, storage: Storage = memoryStorage()): Node {
+  return createNode({
+    cluster: crypto.randomUUID(),
+    defaults,
+    storage,
+    transport: memory(),
+    logLevel: "none",
+  });
+}
+
+const PROBES: Probes = {
+  async allowAnonymous(defaults, options) {
+    const errors: unknown[] = [];
+    const api = gateway({
+      defaults,
+      ...options,
+      authorize: () => ({}),
+      onError: (error) => errors.push(error),
+    });
+    const { status } = await api(new Request("http://localhost/openapi.json"));
+    assert(status === 200 || status === 401);
+    // Only an application that has not chosen gets a report.
+    assertEquals(
+      errors.length,
+      Number(!defaults && !("allowAnonymous" in options)),
+    );
+    return status === 200;
+  },
+
+  async allowActions(defaults, options) {
+    await using node = newNode(defaults);
+    const mails = node.use("mails", jobs());
+    const credential = crypto.randomUUID();
+    const page = inspect(node, { credential, ...options });
+    await node.start();
+    const ask = (
+      route: string,
+      kind = "",
+      init: RequestInit = {},
+    ): Promise<Response> =>
+      page(
+        new Request(`http://localhost/${route}`, {
+          ...init,
+          headers: { authorization: `Bearer ${credential}`, "x-devts": kind },
+        }),
+      );
+    const id = await mails.add("Dear Ada");
+    assertMatch(
+      await (await ask(`ui.job?name=mails&id=${id}`)).text(),
+      /Dear Ada/,
+    );
+    const body = JSON.stringify({ action: "jobs remove", args: ["mails", id] });
+    const answer = await ask("ui.action", "action", { method: "POST", body });
+    const isAllowed = await mails.get(id) === null;
+    assertMatch(
+      await answer.text(),
+      isAllowed ? /was removed/ : /allowActions: true/,
+    );
+    for (const route of ["retry/mails/a", "retry-messages", "retry-run"]) {
+      const { status } = await ask(route, "retry", { method: "POST" });
+      assertEquals(status !== 403, isAllowed, route);
+    }
+    assertMatch(
+      await (await ask("cluster")).text(),
+      RegExp(`"canRetry":${isAllowed}`),
+    );
+    return isAllowed;
+  },
+
+  async restart(defaults, options) {
+    await using node = newNode(defaults);
+    let charges = 0;
+    const sales = define.workflow("sales", async (step) => {
+      await step.do("charge", () => charges++);
+      throw new Error("the carrier is down");
+    });
+    const orders = define.workflow(
+      "orders",
+      (step) => step.call("sell", sales, undefined, { id: "sale" }),
+    );
+    const app = mount(node, { sales, orders });
+    await node.start();
+    const id = await app.orders.start();
+    await assertRejects(() => app.orders.result(id));
+    await app.sales.remove("sale");
+    const answer = await app.orders.retry(id, options).catch((error: unknown) =>
+      error
+    );
+    await assertRejects(() => app.orders.result(id));
+    assertEquals(answer instanceof ChildRestartError, charges === 1);
+    return charges === 2;
+  },
+
+  async conflictRetry(defaults, options) {
+    await using server = await Postgres.start();
+    await using stack = new AsyncDisposableStack();
+    const db = stack.adopt(
+      new pg.Pool({ connectionString: server.url }).on("error", () => {}),
+      (one) => one.end(),
+    );
+    await using node = newNode(defaults, postgres(server.url));
+    const imports = node.use("imports", jobs({ attempts: 1 }));
+    await node.start();
+    let [handlers, functions] = [0, 0];
+    imports.work((_, { once }) => {
+      handlers++;
+      return once(db, async (tx) => {
+        if (++functions === 1) {
+          await tx.query("do 'begin raise deadlock_detected; end'");
+        }
+      }, options);
+    });
+    await imports.result(await imports.add(null));
+    assertEquals(functions, 2);
+    return handlers === 2 ? "handler" : "function";
+  },
+};
+
+// `Object.keys` forgets the type of the keys.
+for (const name of Object.keys(TABLE) as (keyof OptionDefaults)[]) {
+  const [[original, safer], probe] = [TABLE[name], PROBES[name]];
+  Deno.test({
+    name: `defaults sets ${name}, and the option wins`,
+    ignore: name === "conflictRetry" && !POSTGRES_BIN,
+    async fn() {
+      assertEquals(await probe(undefined, {}), original);
+      assertEquals(await probe("1.0", {}), safer);
+      assertEquals(await probe(undefined, { [name]: safer }), safer);
+      assertEquals(await probe("1.0", { [name]: original }), original);
+    },
+  });
+}
+
+Deno.test("the page has this table", async () => {
+  const page = await Deno.readTextFile(
+    new URL("../docs/reference/defaults.md", import.meta.url),
+  );
+  const rows = page.matchAll(
+    /^\| \[`(\w+)`.*?\|.*?\| `(.*?)` +\| `(.*?)` +\|$/gm,
+  );
+  assertEquals(
+    Array.from(rows, (row) => row.slice(1)),
+    Object.entries(TABLE).map((
+      [name, values],
+    ) => [name, ...values.map((one) => JSON.stringify(one))]),
+  );
+});
+
+Deno.test("an unknown value of defaults throws", () => {
+  for (const defaults of [1, "1", "1.0.0", "2.0", "", null, true]) {
+    const options: object = { defaults };
+    assertThrows(
+      () => createNode({ cluster: "shop", ...options }),
+      TypeError,
+      'the string "1.0"',
+    );
+    assertThrows(
+      () => gateway({ authorize: () => null, ...options }),
+      TypeError,
+      'the string "1.0"',
+    );
+  }
+});
