@@ -8,7 +8,7 @@ import { PREVIOUS, sharedCheckoutOf } from "./harness/released.ts";
 
 const PROGRAM = new URL("./harness/calls_program.ts", import.meta.url);
 
-for (const version of ["0.5.0", PREVIOUS] as const) {
+for (const version of ["0.5.0", "0.6.0", PREVIOUS] as const) {
   const root = await sharedCheckoutOf(version);
   Deno.test({
     name:

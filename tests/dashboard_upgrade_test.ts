@@ -1,14 +1,14 @@
-/** The dashboard reads a server of 0.6.0, and says what that cannot show. */
-import { assertEquals, assertMatch } from "@std/assert";
+/** The dashboard reads a server of the previous release. */
+import { assert, assertEquals, assertMatch } from "@std/assert";
 import { createNode } from "@devts/devts";
 import { inspect } from "@devts/devts/inspect";
 import type { Answers } from "../devts/inspect/_answers.ts";
 import { eventually } from "../node/tests/_support.ts";
 import { CommandProcess } from "./harness/command_process.ts";
-import { sharedCheckoutOf } from "./harness/released.ts";
+import { PREVIOUS, sharedCheckoutOf } from "./harness/released.ts";
 
 const PROGRAM = new URL("./harness/dashboard_program.ts", import.meta.url);
-const root = await sharedCheckoutOf("0.6.0");
+const root = await sharedCheckoutOf(PREVIOUS);
 
 class Server extends CommandProcess {
   constructor() {
@@ -22,7 +22,7 @@ class Server extends CommandProcess {
 }
 
 Deno.test({
-  name: "the dashboard shows a server of 0.6.0",
+  name: `the dashboard shows a server of ${PREVIOUS}`,
   ignore: root === null,
 }, async (test) => {
   await using server = new Server();
@@ -46,35 +46,36 @@ Deno.test({
     return JSON.parse(body);
   }
   await eventually(async () => {
-    const response = await get("ui.letters?name=sales&id=audit");
-    return response.ok && (await response.json()).next === "25";
+    const response = await get("ui.letters?name=sales&id=audit&after=29");
+    return response.ok && (await response.json()).items.length === 1;
   });
 
-  await test.step("dead letters end after the first page", async () => {
-    const { items, note = "" } = await read(
-      "ui.letters",
-      "name=sales&id=audit&after=25",
-    );
-    assertEquals(items, []);
-    assertMatch(note, /0\.6\.0/);
+  await test.step("dead letters have all pages", async () => {
+    const query = "name=sales&id=audit";
+    const first = await read("ui.letters", query);
+    const second = await read("ui.letters", `${query}&after=${first.next}`);
+    const all = [...first.items, ...second.items].map(({ data }) => data);
+    assertEquals([all.length, new Set(all).size, second.next], [30, 30, null]);
   });
 
-  await test.step("runs have one page, and no filter", async () => {
+  await test.step("runs have all pages, and a filter", async () => {
     const query = "name=checkout&state=failed";
-    const { items, next, note = "" } = await read("ui.runs", query);
-    assertEquals([items.length, next], [20, null]);
-    assertMatch(note, /0\.6\.0/);
-    assertEquals((await get(`ui.runs?${query}&filter=a=b`)).status, 503);
+    const first = await read("ui.runs", query);
+    const second = await read("ui.runs", `${query}&after=${first.next}`);
+    const ids = [...first.items, ...second.items].map(({ id }) => id);
+    assertEquals([ids.length, new Set(ids).size, second.next], [30, 30, null]);
+    for (const [shop, count] of [["tea", 25], ["coffee", 0]]) {
+      const { items } = await read("ui.runs", `${query}&filter=shop=${shop}`);
+      assertEquals(items.length, count);
+    }
   });
 
-  await test.step("a Map that cannot be redacted is hidden", async () => {
-    assertEquals(
-      (await read("ui.run", "name=checkout&id=o1")).input,
-      "(hidden)",
-    );
+  await test.step("a Map is redacted", async () => {
+    const { input } = await read("ui.run", "name=checkout&id=o1");
+    assertEquals(JSON.parse(input), { email: "***" });
   });
 
-  await test.step("jobs have all pages, and their last error", async () => {
+  await test.step("jobs have all pages, and their errors", async () => {
     const query = "name=mails&state=failed";
     const first = await read("ui.jobs", query);
     const second = await read("ui.jobs", `${query}&after=${first.next}`);
@@ -82,11 +83,12 @@ Deno.test({
     assertEquals([ids.length, new Set(ids).size, second.next], [30, 30, null]);
     const { error, failures } = await read("ui.job", "name=mails&id=o1");
     assertMatch(error, /no mailbox/);
-    assertEquals(failures, []);
+    assertEquals(failures.length, 1);
   });
 
-  await test.step("an object has its rows, but no details", async () => {
+  await test.step("an object has its rows and its details", async () => {
     const { rows, details } = await read("ui.object", "name=orders&id=o1");
-    assertEquals([rows, details], [[["stage", '"placed"']], null]);
+    assertEquals(rows, [["stage", '"placed"']]);
+    assert(details);
   });
 });

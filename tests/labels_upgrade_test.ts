@@ -1,23 +1,21 @@
-/** Searches are right or reject through a rolling upgrade from 0.6.0, a rollback and restores. */
-import {
-  assert,
-  assertEquals,
-  assertRejects,
-  assertStringIncludes,
-} from "@std/assert";
+/** Searches are right or reject through a rolling upgrade and its rollback, after restores, and after 0.6.0 has written. */
+import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { Postgres, POSTGRES_BIN } from "../devts/postgres/_server.ts";
 import { eventually } from "../node/tests/_support.ts";
 import { freePort } from "../tools/_ports.ts";
+import { ROOT } from "../tools/members.ts";
 import { CommandProcess } from "./harness/command_process.ts";
-import { sharedCheckoutOf } from "./harness/released.ts";
+import { PREVIOUS, sharedCheckoutOf } from "./harness/released.ts";
 
 const PROGRAM = new URL("./harness/labels_program.ts", import.meta.url);
 const STATES = ["open", "paid", null];
-const root = await sharedCheckoutOf("0.6.0");
+const previous = await sharedCheckoutOf(PREVIOUS);
+/** It knows no labels, and shares no cluster with this version. */
+const version6 = await sharedCheckoutOf("0.6.0");
 
 class Server extends CommandProcess {
-  constructor(id: string, place: string, isNew: boolean) {
-    const config = `${isNew ? "" : root?.pathname}deno.json`;
+  constructor(id: string, place: string, root: URL) {
+    const config = new URL("deno.json", root).pathname;
     super([
       Deno.execPath(),
       "run",
@@ -27,7 +25,7 @@ class Server extends CommandProcess {
       PROGRAM.pathname,
       id,
       place,
-      `${isNew}`,
+      `${root !== version6}`,
     ]);
   }
 
@@ -64,6 +62,7 @@ async function assertFinds(server: Server, round: number): Promise<void> {
 }
 
 async function upgrade(ids: readonly string[], url?: string): Promise<void> {
+  assert(previous && version6);
   await using stack = new AsyncDisposableStack();
   const folder = stack.adopt(
     await Deno.makeTempDir(),
@@ -71,40 +70,45 @@ async function upgrade(ids: readonly string[], url?: string): Promise<void> {
   );
   const join = ids.map(() => `tcp://127.0.0.1:${freePort()}`);
   const servers = new Map<string, Server>();
-  async function replace(id: string, isNew: boolean): Promise<Server> {
+  async function replace(id: string, root: URL): Promise<Server> {
     await servers.get(id)?.ask("drain");
     await servers.get(id)?.kill();
-    const server = stack.use(new Server(id, url ?? folder, isNew));
+    const server = stack.use(new Server(id, url ?? folder, root));
     servers.set(id, server);
     await server.ask("start", { listen: join[ids.indexOf(id)], join });
     return server;
   }
-  const [first] = await Promise.all(ids.map((id) => replace(id, false)));
-  assert(first);
+  /** Stops all servers before it starts any. Returns the first one. */
+  async function replaceAll(root: URL): Promise<Server> {
+    for (const server of servers.values()) await server.kill();
+    servers.clear();
+    const [first] = await Promise.all(ids.map((id) => replace(id, root)));
+    assert(first);
+    return first;
+  }
+  async function writeAndFind(writer: Server, round: number): Promise<void> {
+    for (const server of servers.values()) {
+      await eventually(async () => await server.ask("owned") !== 0);
+    }
+    await writer.ask("put", statesOf(round));
+    for (const server of servers.values()) await assertFinds(server, round);
+  }
+  const first = await replaceAll(version6);
   await first.ask("put", statesOf(0));
   await first.ask("backup", `${folder}/old`);
+  await assertFinds(await replaceAll(previous), 0);
 
-  const a = await replace("a", true);
-  await a.ask("put", statesOf(1));
-  await assertRejects(
-    () => a.ask("find", "open"),
-    Error,
-    "results could be missing",
-  );
-  for (const id of ids.slice(1)) await replace(id, true);
-  await assertFinds(a, 1);
-  await a.ask("backup", `${folder}/new`);
+  const upgraded = await replace("a", ROOT);
+  await writeAndFind(upgraded, 1);
+  for (const id of ids.slice(1)) await replace(id, ROOT);
+  await assertFinds(upgraded, 1);
+  await upgraded.ask("backup", `${folder}/new`);
+  for (const id of ids.slice(1)) await replace(id, previous);
+  await writeAndFind(upgraded, 0);
 
-  // With SQLite, a majority of the disks now stores changes without their entries.
-  for (const id of ids.slice(1)) await replace(id, false);
-  await eventually(async () => await servers.get("b")?.ask("owned") !== 0);
-  await a.ask("put", statesOf(2));
-  await assertRejects(
-    () => a.ask("find", "open"),
-    Error,
-    "results could be missing",
-  );
-  for (const id of ids.slice(1)) await replace(id, true);
+  // These changes are stored without their entries in the index.
+  await (await replaceAll(version6)).ask("put", statesOf(2));
+  const a = await replaceAll(ROOT);
   await assertFinds(a, 2);
 
   for (const [round, file] of ["old", "new"].entries()) {
@@ -122,13 +126,13 @@ async function upgrade(ids: readonly string[], url?: string): Promise<void> {
 
 Deno.test({
   name: "labels on SQLite survive an upgrade, a rollback and restores",
-  ignore: root === null,
+  ignore: previous === null,
   fn: () => upgrade(["a", "b", "c"]),
 });
 
 Deno.test({
   name: "labels on PostgreSQL survive an upgrade, a rollback and restores",
-  ignore: root === null || !POSTGRES_BIN,
+  ignore: previous === null || !POSTGRES_BIN,
   async fn() {
     await using database = await Postgres.start();
     await upgrade(["a", "b"], database.url);

@@ -1,5 +1,5 @@
 /**
- * The marketplace keeps its totals on real processes, while it moves from the forms and the code of 0.6.0 to
+ * The marketplace keeps its totals on real processes, while it moves from `node.use` on the previous release to
  * definitions. `SECONDS=300` adds that time of random kills, deploys and rollbacks.
  */
 import { assert, assertEquals, assertMatch } from "@std/assert";

@@ -1,4 +1,4 @@
-/** Packed jobs on PostgreSQL, across a rollback to 0.6.0, which knows no packs. */
+/** Packed jobs on PostgreSQL, across a rollback. 0.6.0 knows no packs, and starts only after all other nodes have stopped. */
 import { assert, assertEquals } from "@std/assert";
 import { createNode } from "@devts/devts";
 import { postgres } from "@devts/devts/storage/postgres";
@@ -6,19 +6,26 @@ import { jobsWith, SIZES } from "../devts/jobs/tests/_internals.ts";
 import { Postgres, POSTGRES_BIN, sql } from "../devts/postgres/_server.ts";
 import { eventually } from "../node/tests/_support.ts";
 import { BacklogServer } from "./harness/backlog_server.ts";
-import { sharedCheckoutOf } from "./harness/released.ts";
-
-const root = await sharedCheckoutOf("0.6.0");
+import { PREVIOUS, sharedCheckoutOf } from "./harness/released.ts";
 
 /** 0.6.0 keeps a queue with that many jobs long. Their packs take more than one step to dissolve. */
 const LONG = 6_000;
 const SIZE_ERRORS = `select from devts.keys where size <>
   (select sum(length(slot) + length(value)) from devts.rows where id = keys.id and starts_with(slot, 'd'))`;
 
-for (const length of [500, LONG]) {
+const CASES = [
+  [PREVIOUS, 500],
+  // With its own limits, that server keeps it long until a part has run.
+  [PREVIOUS, 2 * LONG],
+  ["0.6.0", 500],
+  ["0.6.0", LONG],
+] as const;
+
+for (const [version, length] of CASES) {
+  const root = await sharedCheckoutOf(version);
   Deno.test({
     name:
-      `${length} packed jobs keep their order and run once, although a server of 0.6.0 takes their queue`,
+      `${length} packed jobs keep their order and their results, although a server of ${version} takes their queue`,
     ignore: root === null || !POSTGRES_BIN,
     async fn() {
       assert(root !== null);
@@ -48,30 +55,49 @@ for (const length of [500, LONG]) {
         return { node, queue };
       };
       const server = await start(false);
-      const { queue } = await start(true);
+      const client = await start(true);
+      let { queue } = client;
       const all = Array.from({ length }, (_, n) => n);
       const inputs = all.map((data) => ({ data }));
       const ids = await queue.addMany(inputs.slice(0, -40));
-      if (length === LONG) await eventually(async () => await rows("cold") > 0);
+      if (length >= LONG) await eventually(async () => await rows("cold") > 0);
 
       // The first jobs are done, and the next ones run during the rollback.
       const gate = Promise.withResolvers<void>();
       stack.defer(gate.resolve);
-      const started: number[] = [];
-      queue.work((n) => {
+      let started: number[] = [];
+      const handle = (n: number): number | Promise<number> => {
         started.push(n);
         return n < 80 ? -n - 1 : gate.promise.then(() => -n - 1);
-      }, { concurrency: 40 });
+      };
+      queue.work(handle, { concurrency: 40 });
       await eventually(async () => (await queue.counts()).done === 80);
       assert(await rows("packed/") > length / 80);
 
-      const old = stack.use(new BacklogServer(url, root));
-      await old.ask("state");
-      const late = await queue.addMany(inputs.slice(-40));
-      assertEquals(await rows(`job/${late[0]}`), 1);
-      await server.node.close();
+      let late: string[];
+      if (version === PREVIOUS) {
+        await stack.use(new BacklogServer(url, root)).ask("state");
+        late = await queue.addMany(inputs.slice(-40));
+        assertEquals(await rows(`job/${late[0]}`), 0);
+        await server.node.close();
+        await queue.counts();
+        assert(await rows("packed/") > length / 80);
+      } else {
+        late = await queue.addMany(inputs.slice(-40));
+        await client.node.close();
+        await server.node.close();
+        const old = stack.use(new BacklogServer(url, root));
+        await old.ask("state");
+        assertEquals([await rows("packed/"), await rows("job/")], [0, length]);
+        assertEquals(await sql(url, SIZE_ERRORS), []);
+        await old.stop();
+        // The stop has aborted the others, so they run again.
+        started = started.filter((n) => n < 80);
+        ({ queue } = await start(false));
+        queue.work(handle, { concurrency: 40 });
+      }
       assertEquals((await queue.counts()).done, 80);
-      assertEquals([await rows("packed/"), await rows("job/")], [0, length]);
+      assertEquals(await rows("cold") > 0, length >= LONG);
       const allIds = [...ids, ...late];
       const listed = (filter: "ready" | "done") =>
         Array.fromAsync(queue.list(filter, { limit: length }));
@@ -85,7 +111,10 @@ for (const length of [500, LONG]) {
         (await listed("done")).map(({ id, result }) => [id, result]),
       );
       assertEquals(allIds.map((id) => results.get(id)), all.map((n) => -n - 1));
-      assertEquals(await rows("x/"), length === LONG ? length : 0);
+      // Packed jobs share their index rows.
+      if (version === "0.6.0") {
+        assertEquals(await rows("x/"), length === LONG ? length : 0);
+      }
       assertEquals(await sql(url, SIZE_ERRORS), []);
     },
   });

@@ -1,22 +1,24 @@
-/** An owner of 0.6.0 knows no reads. Handlers of definitions must still go on during the upgrade. */
-import { assert, assertEquals } from "@std/assert";
+/** An owner of the previous release answers the reads of handlers, and refuses their changes. */
+import { assertEquals, assertRejects } from "@std/assert";
 import { createNode } from "@devts/devts";
 import { define, DefinedObject, mount } from "@devts/devts/define";
 import { memoryStorage } from "@devts/devts/storage";
-import { Log } from "../node/tests/_support.ts";
-import { sharedCheckoutOf } from "./harness/released.ts";
+import { PREVIOUS, sharedCheckoutOf } from "./harness/released.ts";
 
 const SERVER = new URL("./harness/stock_server.ts", import.meta.url);
-const root = await sharedCheckoutOf("0.6.0");
+const root = await sharedCheckoutOf(PREVIOUS);
 
 class Stock extends DefinedObject {
   free(): number {
     return 0;
   }
+  sellOut(): number {
+    return 0;
+  }
 }
 
 Deno.test({
-  name: "a job reads an object of 0.6.0 in its first attempt, with a warning",
+  name: `a job reads an object of ${PREVIOUS}, and cannot change it`,
   ignore: root === null,
   async fn() {
     await using server = new Deno.Command(Deno.execPath(), {
@@ -38,19 +40,27 @@ Deno.test({
     const stock = define.objects("stock", Stock, { voters: ["old"] });
     const looks = define.jobs(
       "looks",
-      (key: string, { read }) => read(stock.at(key)).free(),
+      (method: "free" | "sellOut", { read }) => read(stock.at("tea"))[method](),
       {
         attempts: 1,
         voters: ["new"],
         storage: memoryStorage(),
       },
     );
-    const logger = new Log();
-    await using node = createNode({ cluster: "stock", id: "new", logger });
+    await using node = createNode({
+      cluster: "stock",
+      id: "new",
+      logLevel: "none",
+    });
     const app = mount(node, { stock, looks });
     await node.start({ listen: "tcp://127.0.0.1:0", join });
     await app.stock.ready;
-    assertEquals(await app.looks.result(await app.looks.add("tea")), 7);
-    assert(logger.of("warn").some((line) => line.includes("is a plain call")));
+    const change = await app.looks.add("sellOut");
+    await assertRejects(
+      () => app.looks.result(change),
+      Error,
+      "it makes a change",
+    );
+    assertEquals(await app.looks.result(await app.looks.add("free")), 7);
   },
 });

@@ -55,7 +55,7 @@ export interface Setup {
 }
 
 /** The release beside which some workloads run. */
-export const PREVIOUS: Release = "0.6.0";
+export const PREVIOUS: Release = "0.7.0";
 
 const APPLICATION = ["idle-early", "idle", "app-jobs-early", "app-jobs"];
 const COUNTERS = [

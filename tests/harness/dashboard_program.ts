@@ -1,4 +1,4 @@
-/** A server with 30 failed jobs, dead letters and runs, which also runs on 0.6.0. A line of input makes it answer with its address. */
+/** A server with 30 failed jobs, dead letters and runs, which also runs on the previous release. A line of input makes it answer with its address. */
 import { createInterface } from "node:readline";
 import process from "node:process";
 import { createNode } from "@devts/devts";
@@ -30,7 +30,9 @@ const mails = node.use("mails", jobs<number>());
 const sales = node.use("sales", topic<number>());
 const checkout = node.use(
   "checkout",
-  workflow((step, _: unknown) => step.do("mail", fail)),
+  workflow((step, _: unknown) => step.do("mail", fail), {
+    labels: () => ({ shop: "tea" }),
+  }),
 );
 mails.work(fail);
 sales.consume("audit", fail);

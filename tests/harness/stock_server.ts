@@ -5,7 +5,11 @@ import { memoryStorage } from "@devts/devts/storage";
 
 class Stock extends KeyedObject {
   free(): number {
-    return 7;
+    return this.store.get("free") ?? 7;
+  }
+  sellOut(): number {
+    this.store.set("free", 0);
+    return 0;
   }
 }
 

@@ -1,6 +1,6 @@
 import process from "node:process";
 
-/** The folder of the package. The argument `--release=0.6.0` chooses that of a release. */
+/** The folder of the package. The argument `--release=0.7.0` chooses that of a release. */
 const FOLDER = process.argv.find((text) => text.startsWith("--release="))
   ?.slice("--release=".length) ?? "devts";
 
