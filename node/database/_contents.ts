@@ -1,4 +1,5 @@
 /** The contents of a database in memory, with the rules of the schema in PostgreSQL. A copy is a backup or a replica. */
+import { observer } from "../objects/invariants/observer.ts";
 import { PREFIX } from "../coordination/keys.ts";
 import type { ChangeResult, Register } from "../coordination/registers.ts";
 import {
@@ -65,6 +66,7 @@ export class Partition {
       if (value) stored.set(name, value.slice());
       else stored.delete(name);
     }
+    observer?.applied(key, version, head.version);
     this.keys.set(key, { head, rows: stored });
     return { ok: true };
   }

@@ -1,6 +1,7 @@
 /** A database in memory and virtual time, with the rules of the schema in PostgreSQL. */
 import type { Clock } from "@devts/routing";
 import { pause } from "@devts/routing/clock";
+import { observer } from "../objects/invariants/observer.ts";
 import {
   compareVersions,
   NO_VERSION,
@@ -218,9 +219,11 @@ export class MemoryDatabase {
       if (partition.epoch < term.epoch) return "unsealed";
       const isOwn = partition.epoch === term.epoch &&
         partition.holder === holder;
-      return isOwn || this.faults.has("checks no fences")
-        ? work(partition)
-        : { above: partition.epoch };
+      if (!isOwn && !this.faults.has("checks no fences")) {
+        return { above: partition.epoch };
+      }
+      observer?.agreed(partition, term);
+      return work(partition);
     };
     const ask = <T>(
       term: Term,
@@ -239,6 +242,7 @@ export class MemoryDatabase {
           const partition = partitionOf(contents, term);
           if (partition.epoch < term.epoch) {
             Object.assign(partition, { epoch: term.epoch, holder });
+            observer?.promised(partition, term);
           }
           if (!this.faults.has("keeps its mark when a fence changes")) {
             contents.mark = `${++this.#marks}`;

@@ -16,6 +16,7 @@ import { MemoryTable } from "../../storage/memory.ts";
 import type { RandomAccessTable } from "../../storage/random_reads.ts";
 import type { StoredRow } from "../../storage/types.ts";
 import { Reader, Writer } from "../../wire/bytes.ts";
+import { observer } from "../invariants/observer.ts";
 import {
   compareVersions,
   NO_VERSION,
@@ -262,6 +263,7 @@ export class DiskReplica implements ComparableReplica {
     if (refusal) return refusal;
     const rows = this.#promise(term, promised);
     if (!await this.#store(rows)) return null;
+    observer?.promised(this, term);
     const { clock, signal, lease } = this.#context;
     const until = Math.max(promised.older, this.#started + lease);
     const left = until - clock.now();
@@ -711,6 +713,7 @@ export class DiskReplica implements ComparableReplica {
     const refusal = this.#refusal(term, promised);
     if (refusal) return refusal;
     if (promised.epoch < term.epoch) return "unsealed";
+    observer?.agreed(this, term);
     promised.granted = now + this.#context.lease;
     return OK;
   }
@@ -775,6 +778,7 @@ export class DiskReplica implements ComparableReplica {
     rows: readonly Row[],
     stored: StoredRow[],
   ): void {
+    observer?.applied(key, (this.#heads.get(id) ?? old).version, head.version);
     this.#remember(id, head);
     const promised = this.#promised(partition);
     promised.changes++;

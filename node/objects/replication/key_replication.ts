@@ -4,6 +4,7 @@
  */
 import type { Clock } from "@devts/routing";
 import { pause } from "@devts/routing/clock";
+import { observer } from "../invariants/observer.ts";
 import { compareVersions, type Version } from "../wire/object_versions.ts";
 import {
   type Answer,
@@ -171,6 +172,7 @@ export class KeyReplication {
     if (this.#changes.length > this.#trimAfter) this.#trim();
     const { quorum, piece } = this.#context;
     const { key } = this.#object;
+    observer?.written(quorum, key, from, head.version);
     const size = sizeOf(rows);
     const change = quorum.prepare(
       { key, from, head, rows, piece: 0, isLast: true },

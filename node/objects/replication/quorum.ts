@@ -5,6 +5,7 @@
  */
 import type { Clock } from "@devts/routing";
 import { majorityHas, majorityValue } from "../../common/majority.ts";
+import { observer } from "../invariants/observer.ts";
 import type { ChangeQueue } from "./change_queue.ts";
 import {
   type Answer,
@@ -217,6 +218,7 @@ export class Quorum {
   ): void {
     if (this.isLost) return answered(null);
     this.#context.changes.add(host, change, (answer, asked) => {
+      observer?.answered(this, host, change, answer);
       this.confirmed(host, answer, asked);
       answered(answer);
     });

@@ -34,6 +34,7 @@ import { SleepingClock } from "./_sleeping_clock.ts";
 import { type Replaced, Watchers } from "./_simulation_watchers.ts";
 import type { KeyedObject } from "../api/keyed_object.ts";
 import type { DefinedRules } from "../built_in/defined_rules.ts";
+import { followDisks } from "../invariants/_checks.ts";
 import type { internalObjects } from "../objects.ts";
 import type { Objects } from "../api/types.ts";
 
@@ -237,7 +238,10 @@ export async function runObjects(
     start(program) {
       const { createNode, ids, id, parts } = program;
       // A failed script, and some others, run again with new machines.
-      if (id === ids[0] && parts.clock.now() === 0) run = new Run();
+      if (id === ids[0] && parts.clock.now() === 0) {
+        run = new Run();
+        followDisks();
+      }
       const decide = seed % 2 === 0
         ? { voters: ids.slice(0, 3) }
         : { registers: run.registers };

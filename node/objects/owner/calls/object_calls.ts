@@ -22,6 +22,7 @@ import { definedRulesOf } from "../../built_in/defined_rules.ts";
 import { isHolder, MAX_HOLDERS } from "../../built_in/result_holders.ts";
 import { storedTraitsOf, type Traits } from "../../built_in/traits.ts";
 import type { ColdRows } from "../../cold/cold_rows.ts";
+import { observer, type Owner } from "../../invariants/observer.ts";
 import { hasReceipts } from "../../outbox/call_inbox.ts";
 import {
   DELIVER,
@@ -93,6 +94,7 @@ export interface CallParts {
 
 /** The dependencies of {@linkcode ObjectCalls}. */
 export type ObjectCallsContext = CalleeContext & {
+  readonly quorum: Owner;
   readonly methods: ReadonlySet<string>;
   /** Maximum length of a result, in bytes. */
   readonly maxRow: number;
@@ -149,7 +151,10 @@ export class ObjectCalls {
     args: Args,
     deadline?: number,
   ): Reply | Promise<Reply> {
-    return this.#admit(new IncomingCall(id, method, deadline), args);
+    const call = new IncomingCall(id, method, deadline);
+    const reply = this.#admit(call, args);
+    observer?.called(this.#context.quorum, this.#object.key, call, reply);
+    return reply;
   }
 
   /** Notes that the caller of a running call has aborted it. */
@@ -441,6 +446,7 @@ export class ObjectCalls {
     const now = this.#context.clock.now();
     this.#results.add(id, stored, now);
     this.#object.write(now);
+    observer?.ended(this.#context.quorum, this.#object.key, id);
     return commits.whenCommitted(result);
   }
 
@@ -461,6 +467,7 @@ export class ObjectCalls {
     return await object.store.undo.after<Reply>(() => {
       if (object.isGone) return "moved";
       this.#commits.flush();
+      observer?.ended(this.#context.quorum, object.key, call.id);
       return this.#commits.whenCurrent(result);
     });
   }
