@@ -5,7 +5,7 @@
 import { assert, fail } from "@std/assert";
 import { ROOT } from "../tools/members.ts";
 import { checkoutOf, PREVIOUS } from "./harness/released.ts";
-import { FROM, rounds } from "./harness/seeds.ts";
+import { testSeedLoop } from "./harness/seeds.ts";
 import { CORRECTIONS } from "./released/programs/corrections.ts";
 import { programOf } from "./released/programs/grammar.ts";
 import { type Program, shrink, textOf } from "./released/programs/program.ts";
@@ -75,25 +75,28 @@ See tests/released/programs/corrections.ts. To repeat it:
 SEEDS=1 FROM=${seed} deno task test tests/released_programs_test.ts --filter "same results"`;
 }
 
-Deno.test(`random programs have the same results as with ${PREVIOUS}`, {
-  ignore,
-}, async () => {
-  await using sides = new Sides(ROOT);
-  for (let seed = FROM; seed < FROM + rounds(USUAL_SEEDS); seed++) {
-    const program = programOf(seed);
-    const first = await sides.breakOf(program).catch((cause) => {
-      throw new Error(`Cannot run seed ${seed}:\n${textOf(program)}`, {
-        cause,
+testSeedLoop(
+  `random programs have the same results as with ${PREVIOUS}`,
+  USUAL_SEEDS,
+  async (seeds) => {
+    await using sides = new Sides(ROOT);
+    for (const seed of seeds) {
+      const program = programOf(seed);
+      const first = await sides.breakOf(program).catch((cause) => {
+        throw new Error(`Cannot run seed ${seed}:\n${textOf(program)}`, {
+          cause,
+        });
       });
-    });
-    if (!first) continue;
-    const shortest = await shrink(
-      program,
-      async (one) => await sides.breakOf(one) !== undefined,
-    );
-    fail(reportOf(seed, shortest, await sides.breakOf(shortest) ?? first));
-  }
-});
+      if (!first) continue;
+      const shortest = await shrink(
+        program,
+        async (one) => await sides.breakOf(one) !== undefined,
+      );
+      fail(reportOf(seed, shortest, await sides.breakOf(shortest) ?? first));
+    }
+  },
+  { ignore },
+);
 
 Deno.test("each listed correction still occurs", { ignore }, async () => {
   await using sides = new Sides(ROOT);

@@ -5,7 +5,7 @@ import {
 } from "@devts/routing/testing";
 import { LastNetwork } from "./picture.ts";
 import { reportText, shortOf } from "./report.ts";
-import { FROM, rounds } from "./seeds.ts";
+import { FROM, IS_SEARCH, rounds, testSeeds } from "./seeds.ts";
 
 /** Interval between two lines of progress of a long run, in ms. */
 const PROGRESS = 10_000;
@@ -22,13 +22,13 @@ export function testScenario<A extends TimedFault>(
   scenario: Scenario<A>,
   usual: number,
 ): void {
-  Deno.test(title, async () => {
+  const run = async (from: number): Promise<void> => {
     const start = performance.now();
     const last = new LastNetwork();
     let reported = start;
     const report = await simulate(last.of(scenario), {
       seeds: rounds(usual),
-      from: FROM,
+      from,
       progress: ({ seeds }) => {
         if (performance.now() - reported < PROGRESS) return;
         reported = performance.now();
@@ -38,7 +38,7 @@ export function testScenario<A extends TimedFault>(
     });
     const { failure, missed, seeds } = report;
     const picture = Deno.env.get("PICTURE");
-    const seed = failure?.seed ?? FROM + seeds - 1;
+    const seed = failure?.seed ?? from + seeds - 1;
     if (picture !== undefined) {
       const note = failure === null ? "at its end" : shortOf(failure.error);
       const svg = last.svg(`${scenario.name}, seed ${seed}`, note);
@@ -51,5 +51,11 @@ export function testScenario<A extends TimedFault>(
     if (failure !== null || missed.length > 0) throw new Error(text);
     // deno-lint-ignore no-console -- the figures of a long run
     if (seeds > usual) console.log(text);
-  });
+  };
+  if (IS_SEARCH) {
+    testSeeds(title, usual, run);
+  } else {
+    // One report has the figures of all seeds.
+    Deno.test(title, () => run(FROM));
+  }
 }

@@ -2,10 +2,19 @@
  * Seeds and rounds of tests with random input, kills or simulated runs.
  *
  * By default each runs a few rounds. `SEEDS=1000` runs a thousand, and `FROM=17` begins with
- * seed 17: `SEEDS=1 FROM=17` repeats one run.
+ * seed 17: `SEEDS=1 FROM=17` repeats one run. `deno task search` tries new seeds in all tests that
+ * are registered here.
  *
  * @module
  */
+import { withInvariants } from "../../node/objects/invariants/_checks.ts";
+import {
+  FIRST_TEST,
+  lineOf,
+  SEEDED,
+  type Trial,
+  UNTIL,
+} from "../../tools/search_protocol.ts";
 
 /** First seed that a test uses. */
 export const FROM = countOf("FROM") ?? 1;
@@ -13,12 +22,21 @@ export const FROM = countOf("FROM") ?? 1;
 /** `true` unless variables choose the seeds. Only the usual seeds are known to reach each rare case. */
 export const ARE_USUAL_SEEDS = FROM === 1 && countOf("SEEDS") === null;
 
+/** `true` in a process of `deno task search`. */
+export const IS_SEARCH = countOf(UNTIL) !== null;
+
+/** Number of seeded tests of this file, during a search. */
+let tests = 0;
+
 /** Returns the number of rounds of a test: `SEEDS`, or `usual` if it is not set. */
 export function rounds(usual: number): number {
   return countOf("SEEDS") ?? usual;
 }
 
-/** Registers a test that runs once for each seed. `usual` is their number unless `SEEDS` is set. */
+/**
+ * Registers a test that runs once for each seed, and checks the invariants of objects meanwhile. `usual` is the number
+ * of seeds unless `SEEDS` is set.
+ */
 export function testSeeds(
   name: string,
   usual: number,
@@ -27,7 +45,7 @@ export function testSeeds(
   testSeedLoop(name, usual, async (seeds) => {
     for (const seed of seeds) {
       try {
-        await run(seed);
+        await withInvariants(() => run(seed));
       } catch (cause) {
         throw new Error(`SEEDS=1 FROM=${seed} repeats this failure`, { cause });
       }
@@ -35,15 +53,39 @@ export function testSeeds(
   });
 }
 
-/** Registers a test that loops over its seeds itself, to share a setup or to add up results. */
+/** Registers a test that loops over its seeds itself, to share a setup or to add up results. It checks no invariants. */
 export function testSeedLoop(
   name: string,
   usual: number,
   run: (seeds: Iterable<number>) => Promise<void>,
   { ignore = false }: { readonly ignore?: boolean } = {},
 ): void {
-  const seeds = Array.from({ length: rounds(usual) }, (_, n) => FROM + n);
-  Deno.test(name, { ignore }, () => run(seeds));
+  if (!IS_SEARCH) {
+    const seeds = Array.from({ length: rounds(usual) }, (_, n) => FROM + n);
+    Deno.test(name, { ignore }, () => run(seeds));
+    return;
+  }
+  const test = ++tests;
+  if (test < (countOf(FIRST_TEST) ?? 1)) return;
+  Deno.test(SEEDED + name, { ignore }, () => {
+    announce({ test, name, seed: null });
+    return run(searchedSeeds(test, name));
+  });
+}
+
+/** Yields at least one seed, and further ones until the test has used its share of the file's remaining time. */
+function* searchedSeeds(test: number, name: string): Iterable<number> {
+  const left = (countOf(UNTIL) ?? 0) - Date.now();
+  const end = Date.now() + left / (tests - test + 1);
+  for (let seed = FROM; seed === FROM || Date.now() < end; seed++) {
+    announce({ test, name, seed });
+    yield seed;
+  }
+}
+
+function announce(trial: Trial): void {
+  // deno-lint-ignore no-console -- the search reads it
+  console.log(lineOf(trial));
 }
 
 function countOf(variable: string): number | null {

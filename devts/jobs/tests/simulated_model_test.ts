@@ -1,10 +1,6 @@
 /** Compares queues with their model, and plants a fault for each rule of long queues. `SEEDS=1000` runs many seeds. */
 import { assert } from "@std/assert";
-import {
-  ARE_USUAL_SEEDS,
-  testSeedLoop,
-  testSeeds,
-} from "../../../tests/harness/seeds.ts";
+import { ARE_USUAL_SEEDS, testSeeds } from "../../../tests/harness/seeds.ts";
 import {
   mutantTest,
   type Mutation,
@@ -28,21 +24,12 @@ testSeeds(
   },
 );
 
-testSeedLoop(
+testSeeds(
   "a long queue with a tiny cache does the same, and becomes short again",
   12,
-  async (seeds) => {
-    let misses = 0;
-    for (const seed of seeds) {
-      const { long, shrunk } = await runQueue({ jobsWith, sizes: TINY }, seed);
-      if (long === 0 || shrunk === 0) misses++;
-    }
-    if (ARE_USUAL_SEEDS) {
-      assert(
-        misses === 0,
-        `${misses} queues were never long`,
-      );
-    }
+  async (seed) => {
+    const { long, shrunk } = await runQueue({ jobsWith, sizes: TINY }, seed);
+    if (ARE_USUAL_SEEDS) assert(long > 0 && shrunk > 0, "it was never long");
   },
 );
 
