@@ -26,16 +26,19 @@ export function testScenario<A extends TimedFault>(
     const start = performance.now();
     const last = new LastNetwork();
     let reported = start;
-    const report = await simulate(last.of(scenario), {
-      seeds: rounds(usual),
-      from,
-      progress: ({ seeds }) => {
-        if (performance.now() - reported < PROGRESS) return;
-        reported = performance.now();
-        // deno-lint-ignore no-console -- progress of a long run
-        console.log(`${title}: ${seeds} of ${rounds(usual)} seeds`);
+    const report = await simulate(
+      last.of(IS_SEARCH ? withoutPercentiles(scenario) : scenario),
+      {
+        seeds: rounds(usual),
+        from,
+        progress: ({ seeds }) => {
+          if (performance.now() - reported < PROGRESS) return;
+          reported = performance.now();
+          // deno-lint-ignore no-console -- progress of a long run
+          console.log(`${title}: ${seeds} of ${rounds(usual)} seeds`);
+        },
       },
-    });
+    );
     const { failure, missed, seeds } = report;
     const picture = Deno.env.get("PICTURE");
     const seed = failure?.seed ?? from + seeds - 1;
@@ -58,4 +61,14 @@ export function testScenario<A extends TimedFault>(
     // One report has the figures of all seeds.
     Deno.test(title, () => run(FROM));
   }
+}
+
+/** Keeps only the limits that hold for each run. A search judges single runs, of which one in 100 may exceed a `p99`. */
+function withoutPercentiles<A extends TimedFault>(
+  scenario: Scenario<A>,
+): Scenario<A> {
+  const targets = Object.entries(scenario.targets ?? {}).map(([name, limits]) =>
+    [name, { ...limits, p99: Infinity }] as const
+  );
+  return { ...scenario, targets: Object.fromEntries(targets) };
 }

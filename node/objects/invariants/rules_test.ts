@@ -1,9 +1,6 @@
 /** A planted fault for each invariant. The verdict on the history is ignored, so only the invariant can find it. */
 import { assert, fail } from "@std/assert";
-import {
-  importMutant,
-  type Mutation,
-} from "../../coordination/tests/_mutant.ts";
+import { mutantTest, type Mutation } from "../../coordination/tests/_mutant.ts";
 import { KeyedObject } from "../api/keyed_object.ts";
 import { internalObjects } from "../objects.ts";
 import {
@@ -79,12 +76,16 @@ async function assertFound(
 for (
   const [name, { seed, error, database, ...fault }] of Object.entries(FAULTS)
 ) {
-  Deno.test(`an invariant finds ${name}`, async () => {
-    const mutation = { ...fault, folder: "../../objects/" };
-    const parts = await importMutant(mutation, "keyed_object.ts", "objects.ts");
-    assert(hasParts(parts));
-    await assertFound({ ...parts, ...database && { database } }, seed, error);
-  });
+  const mutation = { ...fault, folder: "../../objects/" };
+  Deno.test(
+    mutantTest(`an invariant finds ${name}`, mutation, [
+      "keyed_object.ts",
+      "objects.ts",
+    ], async (parts) => {
+      assert(hasParts(parts));
+      await assertFound({ ...parts, ...database && { database } }, seed, error);
+    }),
+  );
 }
 
 Deno.test("an invariant finds a database that checks no fences", () =>
