@@ -2,62 +2,35 @@
  * Random programs have the same results with the previous release and with this checkout, also if their deploys switch between
  * the two. The release's own tests only cover the cases that somebody has thought of.
  */
-import { assert, fail } from "@std/assert";
+import { assert, assertEquals, fail } from "@std/assert";
 import { ROOT } from "../tools/members.ts";
-import { checkoutOf, PREVIOUS } from "./harness/released.ts";
+import { POSTGRES_BIN } from "./harness/_postgres.ts";
+import { checkoutOf, PREVIOUS, sharedCheckoutOf } from "./harness/released.ts";
 import { testSeedLoop } from "./harness/seeds.ts";
+import { textOf } from "./released/programs/code.ts";
 import { CORRECTIONS } from "./released/programs/corrections.ts";
-import { programOf } from "./released/programs/grammar.ts";
-import { type Program, shrink, textOf } from "./released/programs/program.ts";
-import {
-  type Difference,
-  firstDifference,
-  Runner,
-  traceOf,
-} from "./released/programs/traces.ts";
+import { KINDS, programOf } from "./released/programs/generator.ts";
+import type { Program } from "./released/programs/program.ts";
+import { shrink } from "./released/programs/shrink.ts";
+import { Sides } from "./released/programs/sides.ts";
+import type { Difference } from "./released/programs/traces.ts";
 
-const USUAL_SEEDS = 30;
-const previous = await checkoutOf(PREVIOUS);
+const previous = await sharedCheckoutOf(PREVIOUS);
 const ignore = previous === null;
 
-/** Runs programs with the previous release, and with another checkout. */
-class Sides extends AsyncDisposableStack {
-  readonly #released = this.use(new Runner(previous ?? ROOT));
-  readonly #ours: Runner;
+function cannotRun({ hasPostgres = false }: Program): boolean {
+  return ignore || hasPostgres && !POSTGRES_BIN;
+}
 
-  constructor(ours: URL) {
-    super();
-    this.#ours = this.use(new Runner(ours));
-  }
-
-  /** Returns the first difference if all servers are ours, or else if only the second one is. */
-  async differenceOf(program: Program): Promise<Difference | undefined> {
-    const [released, ours] = await Promise.all([
-      traceOf(program, this.#released),
-      traceOf(program, this.#ours),
-    ]);
-    const alone = firstDifference(released, ours);
-    if (alone) return alone;
-    const mixed = firstDifference(
-      released,
-      await traceOf(program, this.#released, this.#ours),
-    );
-    return mixed && { ...mixed, isMixed: true };
-  }
-
-  /** Returns that difference, unless it is a correction. */
-  async breakOf(program: Program): Promise<Difference | undefined> {
-    const difference = await this.differenceOf(program);
-    const isAllowed = difference &&
-      CORRECTIONS.some((one) => one.covers(difference, program));
-    return isAllowed ? undefined : difference;
-  }
+function sidesWith(ours: URL): Sides {
+  assert(previous !== null);
+  return new Sides(previous, ours);
 }
 
 function reportOf(
+  name: string,
   seed: number,
-  program: Program,
-  difference: Difference,
+  [program, difference]: [Program, Difference],
 ): string {
   const { line, subject, released, ours, isMixed } = difference;
   return `The program of seed ${seed} has another result than with ${PREVIOUS}${
@@ -71,46 +44,62 @@ Subject:  ${subject}
 Released: ${released}
 Ours:     ${ours}
 
-See tests/released/programs/corrections.ts. To repeat it:
-SEEDS=1 FROM=${seed} deno task test tests/released_programs_test.ts --filter "same results"`;
+See tests/released/programs/corrections.ts. ${commandOf(name, seed)}`;
 }
 
-testSeedLoop(
-  `random programs have the same results as with ${PREVIOUS}`,
-  USUAL_SEEDS,
-  async (seeds) => {
-    await using sides = new Sides(ROOT);
-    for (const seed of seeds) {
-      const program = programOf(seed);
-      const first = await sides.breakOf(program).catch((cause) => {
-        throw new Error(`Cannot run seed ${seed}:\n${textOf(program)}`, {
-          cause,
-        });
-      });
-      if (!first) continue;
-      const shortest = await shrink(
-        program,
-        async (one) => await sides.breakOf(one) !== undefined,
-      );
-      fail(reportOf(seed, shortest, await sides.breakOf(shortest) ?? first));
-    }
-  },
-  { ignore },
-);
+function commandOf(name: string, seed: number): string {
+  return `To repeat it:
+SEEDS=1 FROM=${seed} deno task test tests/released_programs_test.ts --filter "programs ${name}"`;
+}
 
-Deno.test("each listed correction still occurs", { ignore }, async () => {
-  await using sides = new Sides(ROOT);
-  for (const { wrong, example, covers } of CORRECTIONS) {
+for (const [name, kind] of Object.entries(KINDS)) {
+  testSeedLoop(
+    `random programs ${name} have the same results as with ${PREVIOUS}`,
+    kind.usual,
+    async (seeds) => {
+      await using sides = sidesWith(ROOT);
+      for (const seed of seeds) {
+        const breakOf = (program: Program): ReturnType<Sides["breakOf"]> =>
+          sides.breakOf(program, CORRECTIONS).catch((cause) => {
+            throw new Error(
+              `Cannot run this program:\n${textOf(program)}\n\n${
+                commandOf(name, seed)
+              }`,
+              { cause },
+            );
+          });
+        const first = await breakOf(programOf(kind, seed));
+        if (!first) continue;
+        const shortest = await shrink(
+          first[0],
+          async (one) => await breakOf(one) !== undefined,
+        );
+        fail(reportOf(name, seed, await breakOf(shortest) ?? first));
+      }
+    },
+    { ignore: cannotRun(programOf(kind, 1)) },
+  );
+}
+
+for (const correction of CORRECTIONS) {
+  const { wrong, tried, example } = correction;
+  Deno.test(`a listed correction still occurs: ${wrong}`, {
+    ignore: cannotRun(example),
+  }, async () => {
+    assert(tried.trim(), "Say what the search for a victim has tried");
+    await using sides = sidesWith(ROOT);
     const difference = await sides.differenceOf(example);
-    assert(difference, `Remove this needless correction: ${wrong}`);
+    assert(difference, "Remove this needless correction");
     assert(
-      covers(difference, example),
-      `${wrong}\nIts example differs in another way: ${
-        Deno.inspect(difference)
-      }`,
+      correction.covers(difference, example),
+      `Its example differs in another way: ${Deno.inspect(difference)}`,
     );
-  }
-});
+    assertEquals(
+      await sides.differenceOf(correction.without(example)),
+      undefined,
+    );
+  });
+}
 
 /** A change in a file of the previous release, and one of the usual seeds that finds it. */
 type Planted = readonly [
@@ -122,7 +111,7 @@ type Planted = readonly [
 
 const PLANTED: Readonly<Record<string, Planted>> = {
   "an alarm fires half a second late": [
-    "node/objects/keyed_object.ts",
+    "node/objects/api/keyed_object.ts",
     "at === null ? null : Number(at)",
     "at === null ? null : Number(at) + 500",
     1,
@@ -131,7 +120,7 @@ const PLANTED: Readonly<Record<string, Planted>> = {
     "devts/jobs/owner/dispatcher.ts",
     "attempt: job.attempts + 1",
     "attempt: 1",
-    8,
+    14,
   ],
   "a failed message is retried a second later": [
     "devts/topics/worker/attempt.ts",
@@ -140,10 +129,10 @@ const PLANTED: Readonly<Record<string, Planted>> = {
     13,
   ],
   "two open waits swap their messages": [
-    "devts/workflows/run/readers.ts",
+    "devts/workflows/execution/wait_queue.ts",
     "b.turn - a.turn || a.n - b.n",
     "a.n - b.n",
-    10,
+    8,
   ],
   "steps are stored under another name, which only an upgrade shows": [
     "devts/workflows/rows.ts",
@@ -156,16 +145,21 @@ const PLANTED: Readonly<Record<string, Planted>> = {
 Deno.test("the usual seeds find planted breaks", { ignore }, async (test) => {
   const copy = await checkoutOf(PREVIOUS);
   assert(copy !== null);
+  const kind = KINDS["in memory"];
   for (const [name, [path, code, fault, seed]] of Object.entries(PLANTED)) {
     const file = new URL(path, copy);
     const source = await Deno.readTextFile(file);
     assert(source.includes(code), `${path} lacks ${code}`);
     await Deno.writeTextFile(file, source.replace(code, fault));
     await test.step(name, async () => {
-      await using sides = new Sides(copy);
+      await using sides = sidesWith(copy);
       // After a change of the grammar, another seed may find it.
-      for (let n = 0; n < USUAL_SEEDS; n++) {
-        if (await sides.breakOf(programOf((seed - 1 + n) % USUAL_SEEDS + 1))) {
+      for (let n = 0; n < kind.usual; n++) {
+        if (
+          await sides.differenceOf(
+            programOf(kind, (seed - 1 + n) % kind.usual + 1),
+          )
+        ) {
           return;
         }
       }

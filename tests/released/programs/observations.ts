@@ -1,4 +1,5 @@
 /** Describes what a program sees, without times and without the wording of the errors of devts. */
+import { createHash } from "node:crypto";
 import type { Jobs } from "@devts/devts/jobs";
 import type { Topic } from "@devts/devts/topics";
 import type { Workflow } from "@devts/devts/workflows";
@@ -89,4 +90,38 @@ export async function allRuns(
     }
   }
   return sorted(all);
+}
+
+/** Returns the length and a hash of a list that is too long to print. */
+export function digest(items: readonly string[]): string {
+  const hash = createHash("sha256").update(items.join("\n")).digest("hex");
+  return `${items.length} items, hash ${hash.slice(0, 8)}`;
+}
+
+/** Reads a queue with many jobs. */
+export async function backlogOf(
+  queue: Jobs<unknown, unknown>,
+): Promise<unknown> {
+  const all: Record<string, string> = {};
+  for (const list of ["waiting", "done", "failed", "cancelled"] as const) {
+    const jobs = await Array.fromAsync(
+      queue.list(list),
+      ({ data, attempts, result }) =>
+        `${data} ${attempts} ${result && describe(result)}`,
+    );
+    all[list] = digest(jobs.sort());
+  }
+  return { ...all, counts: await queue.counts() };
+}
+
+/** Adds up the results of many calls, and counts those that fail. */
+export async function sumOf(
+  calls: readonly Promise<number>[],
+): Promise<unknown> {
+  const total = { sum: 0, failed: 0 };
+  for (const call of await Promise.allSettled(calls)) {
+    if (call.status === "fulfilled") total.sum += call.value;
+    else total.failed++;
+  }
+  return total;
 }

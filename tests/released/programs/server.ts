@@ -15,7 +15,8 @@ import { memoryStorage, type Storage } from "@devts/devts/storage";
 import { topic } from "@devts/devts/topics";
 import { memory } from "@devts/devts/transport/memory";
 import { workflow } from "@devts/devts/workflows";
-import { allJobs, allMessages, allRuns, describe } from "./observations.ts";
+import * as observations from "./observations.ts";
+import { describe } from "./observations.ts";
 
 /** The state that a server leaves to the next one. */
 export interface Stored {
@@ -30,6 +31,9 @@ export interface Task {
   readonly setup: string;
   readonly script: readonly string[];
   readonly stored: Stored;
+  readonly isDefined: boolean;
+  /** The URL of the program's database, if it has one. */
+  readonly url: string | undefined;
 }
 
 /** An observation of the program. */
@@ -53,7 +57,20 @@ const SECOND = 1_000;
 /** Number of notes in one period at which the process gives up. A loop without a pause would stop the virtual time. */
 const MAX_NOTES = 10_000;
 
+/** Stands for the modules and caches of an application. The argument of the process is its size, in MiB. */
+export const ballast: readonly unknown[] = times(
+  Number(Deno.args[0] ?? 0),
+  () => new Array(131_072).fill(0.5),
+);
+
+/** Only a process with a small heap has it. */
+declare const gc: (() => void) | undefined;
+
 let periods: Note[][] = [];
+
+function times<T>(length: number, make: (n: number) => T): T[] {
+  return Array.from({ length }, (_, n) => make(n));
+}
 
 function note(subject: string, text: string, isReplayed = false): void {
   const count = periods.at(-1)?.push({ subject, text, isReplayed }) ?? 0;
@@ -150,17 +167,20 @@ function timeOf(clock: VirtualClock): Record<string, unknown> {
 }
 
 async function run(
-  { setup, script, stored: { time, tables } }: Task,
+  { setup, script, stored: { time, tables }, isDefined, url }: Task,
 ): Promise<Report> {
   periods = [[]];
   seedIds(time);
-  const clock = new VirtualClock();
+  await using database = url === undefined
+    ? undefined
+    : await (await import("./database.ts")).Database.open(url, START);
+  const clock = database?.clock ?? new VirtualClock();
   clock.tick(time);
   const random = seededRandom(time);
   const parts = nodeParts({
     cluster: "programs",
     id: "server",
-    storage: storageOf(tables),
+    storage: database?.storage ?? storageOf(tables),
     transport: memory(),
     logLevel: "none",
   });
@@ -174,9 +194,16 @@ async function run(
   });
   let pause = SECOND;
   let closed: Promise<unknown> = Promise.resolve();
+  const seen = new Set<string>();
+  const tallied: string[] = [];
   const names = {
     ...{ ...objects, jobs, topic, workflow, PermanentError, RetryLater },
-    ...{ node, Buffer, begin, replayed, allJobs, allMessages, allRuns },
+    ...{ node, Buffer, begin, replayed, times, ...observations },
+    // 0.6.0 lacks this entry.
+    ...isDefined ? await import("@devts/devts/define") : {},
+    ...database?.names,
+    isFirst: (name: string) => seen.size < seen.add(name).size,
+    tally: (...values: unknown[]) => void tallied.push(values.join()),
     ...timeOf(clock),
     pass: (ms: number) => void (pause = ms),
     drain: () => closed = node.drain().finally(() => node.close()),
@@ -194,8 +221,13 @@ async function run(
   for (const [index, action] of actions.entries()) {
     periods.push([]);
     pause = SECOND;
+    // Garbage must not decide how full a small heap is.
+    if (typeof gc === "function") gc();
     observe(script[index] ?? "", action).catch(() => {});
     await clock.pass(pause);
+    if (tallied.length > 0) {
+      note("the tally", observations.digest(tallied.splice(0).sort()));
+    }
   }
   await clock.settle(closed);
   // After a crash, nothing that the server does from here on counts.
@@ -203,7 +235,8 @@ async function run(
     periods,
     stored: { time: SECOND * Math.ceil(clock.now() / SECOND), tables },
   });
-  await clock.settle(node.close());
+  // In a database it would count, so that server just gets no further turn.
+  if (!database) await clock.settle(node.close());
   return report;
 }
 

@@ -1,6 +1,7 @@
 /** Runs a program with the code of some checkouts, and finds the first difference between two such runs. */
 import { CommandProcess } from "../../harness/command_process.ts";
-import { type Program, scriptsOf, setupOf } from "./program.ts";
+import { scriptsOf, setupOf } from "./code.ts";
+import type { Program } from "./program.ts";
 import type { Note, Report, Stored, Task } from "./server.ts";
 
 const SERVER = new URL("server.ts", import.meta.url).pathname;
@@ -8,11 +9,25 @@ const SERVER = new URL("server.ts", import.meta.url).pathname;
 const RANDOM_ID =
   /[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}|[\da-f]{12}-\d+-\d{13}/g;
 
+/**
+ * The limit of a small heap and the ballast in it, in MiB. With devts and the objects of a program, just over half is in
+ * use. That must not be close to a threshold of the memory budget, or the garbage collector would decide the results.
+ */
+const SMALL_HEAP = { limit: 256, ballast: 120 };
+
 /** A process of `server.ts` with the packages of a checkout. */
 export class Runner extends CommandProcess {
-  constructor(root: URL) {
+  constructor(root: URL, hasSmallHeap: boolean) {
     const config = `--config=${new URL("deno.json", root).pathname}`;
-    super([Deno.execPath(), "run", "-A", "--no-check", config, SERVER]);
+    const { limit, ballast } = SMALL_HEAP;
+    const args = hasSmallHeap
+      ? [
+        `--v8-flags=--expose-gc,--max-old-space-size=${limit}`,
+        SERVER,
+        `${ballast}`,
+      ]
+      : [SERVER];
+    super([Deno.execPath(), "run", "-A", "--no-check", config, ...args]);
   }
 
   async run(task: Task): Promise<Report> {
@@ -35,15 +50,19 @@ export interface Difference {
   /** The text of the note in each run, or "nothing". */
   readonly released: string;
   readonly ours: string;
+  /** The notes before that line, which both runs share. */
+  readonly earlier: readonly Note[];
   /** `true` if it only shows when deploys switch between the two checkouts. */
   readonly isMixed?: true;
 }
 
-/** Runs a program. At each deploy, the next runner takes over the storage, and the first one follows the last. */
+/** Runs a program. At each deploy, the other runner takes over the storage. `url` is that of an empty database. */
 export async function traceOf(
   program: Program,
-  ...runners: readonly [Runner, ...Runner[]]
+  runners: readonly [Runner, Runner],
+  url?: string,
 ): Promise<Period[]> {
+  const { isDefined = false } = program;
   const setup = setupOf(program);
   const trace: Period[] = [];
   // A release may replay a run more often, but each replay must get the same results.
@@ -65,7 +84,13 @@ export async function traceOf(
   let stored: Stored = { time: 0, tables: {} };
   for (const [index, script] of scriptsOf(program).entries()) {
     const runner = runners[index % runners.length] ?? runners[0];
-    const report: Report = await runner.run({ setup, script, stored });
+    const report: Report = await runner.run({
+      setup,
+      script,
+      stored,
+      isDefined,
+      url,
+    });
     stored = report.stored;
     for (const [at, notes] of report.periods.entries()) {
       const line = script[at - 1] ?? `the start of server ${index + 1}`;
@@ -80,6 +105,7 @@ export function firstDifference(
   released: readonly Period[],
   ours: readonly Period[],
 ): Difference | undefined {
+  const earlier: Note[] = [];
   for (const [index, { line, notes }] of released.entries()) {
     const sides = [notes, ours[index]?.notes ?? []];
     const byTime = sides
@@ -93,7 +119,8 @@ export function firstDifference(
       const [released = "nothing", ours = "nothing"] = sides.map((all) =>
         own(all)[at]?.text
       );
-      if (released !== ours) return { line, subject, released, ours };
+      if (released !== ours) return { line, subject, released, ours, earlier };
     }
+    earlier.push(...notes);
   }
 }
