@@ -36,9 +36,6 @@ testSeeds(
     const released = new Packr({ useRecords: false });
     const codec = msgpackr();
     const property = fc.property(plainData(), (value) => {
-      const text = JSON.stringify(value, (_, field) => String(field));
-      // They differ in the replacement of unpaired surrogates.
-      fc.pre(text.isWellFormed());
       assertEquals(codec.encode(value), new Uint8Array(released.pack(value)));
     });
     fc.assert(property, { seed, numRuns: 500 });

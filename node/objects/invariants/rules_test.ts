@@ -1,5 +1,6 @@
 /** A planted fault for each invariant. The verdict on the history is ignored, so only the invariant can find it. */
 import { assert, fail } from "@std/assert";
+import { faultTest } from "../../../tools/_depth.ts";
 import { mutantTest, type Mutation } from "../../coordination/tests/_mutant.ts";
 import { KeyedObject } from "../api/keyed_object.ts";
 import { internalObjects } from "../objects.ts";
@@ -88,9 +89,14 @@ for (
   );
 }
 
-Deno.test("an invariant finds a database that checks no fences", () =>
-  assertFound(
-    { KeyedObject, internalObjects, database: "unfenced" },
-    10,
-    "promises never fall",
-  ));
+Deno.test(
+  faultTest(
+    "an invariant finds a database that checks no fences",
+    () =>
+      assertFound(
+        { KeyedObject, internalObjects, database: "unfenced" },
+        10,
+        "promises never fall",
+      ),
+  ),
+);
