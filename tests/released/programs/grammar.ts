@@ -130,7 +130,7 @@ export const RULES: Rules = {
     "$startJobs", "$startJobs", "queue.addMany([{ data: $input, $jobOption }, { data: $input, $jobOption }])",
     "queue.result($jobId)", "queue.cancel($jobId)", "queue.retry($jobId)", "queue.remove($jobId)", "queue.retryAll()",
     "queue.update($jobId, { data: $input })", "queue.promoteAll()", "allJobs(queue)",
-    'queue.removeAll("done")', 'queue.removeAll("failed")', "queue.addMany(times(20, (n) => ({ data: { name: `n$n-` + n }, $jobOption })))",
+    'queue.removeAll("done")', 'queue.removeAll("failed")', "queue.addMany(times(20, (n) => ({ data: { name: `n$n-` + n }, $bulkOption })))",
     "queue.pause().then(() => sleep($ms)).then(() => queue.resume())",
     'queue.schedule("minutely", "* * * * *", { data: $input })',
   ],
@@ -175,17 +175,27 @@ export const RULES: Rules = {
   startSql: ["$startJobs", "$startTopics"],
   useSql: ["$startSql", "$useJobs", "$useTopics", 'transact("commit", (transaction) => $joined)', 'transact("rollback", (transaction) => $joined)'],
 
-  // 16 jobs make a pack, 1,000 fill a commit, and 20,000 make a long queue.
-  bulkId: ['"b0"', '"b150"', '"b999"', '"b20400"'],
+  // 16 jobs without ids and options make a pack, 1,000 fill a commit, and 20,000 make a long queue.
+  bulkId: [
+    'Promise.resolve("b150")', 'Promise.resolve("b20400")', 'idAt(bulk, "waiting", $many)', 'idAt(bulk, "waiting", $many)',
+    'idAt(bulk, "done", 5)', 'idAt(bulk, "failed", 0)',
+  ],
+  withId: [
+    "bulk.cancel(id)", "bulk.remove(id)", "bulk.retry(id)", "bulk.update(id, { data: $n })",
+    "bulk.add($n, { id, replace: true })", "bulk.get(id).then((job) => [job?.state, job?.data, job?.result])",
+  ],
+  oneOfBulk: ["$bulkId.then((id) => $withId)"],
+  every: ["1", "150", "150", "1_200"],
   bulkOption: ["", "", "priority: n % 3", 'key: "k" + n % 50', "delay: $ms", "attempts: 1"],
   bulkJob: ["if (n % 7 === 0) throw $error;", "if (n % 5 === 0 && context.attempt === 1) throw $error;", "if (n % 3 === 0) return $value;"],
   many: ["16", "101", "1_001"],
-  startBacklog: ['bulk.addMany(times(21_000, (n) => ({ data: n, id: "b" + n, $bulkOption }))).then(digest)'],
+  startBacklog: [
+    'bulk.addMany(times(21_000, (n) => n % $every ? { data: n } : { data: n, id: "b" + n, $bulkOption })).then((ids) => new Set(ids).size)',
+  ],
   useBacklog: [
     "bulk.addMany(times($many, (n) => ({ data: $n * 100_000 + n, $bulkOption }))).then((ids) => new Set(ids).size)",
     'bulk.addMany(times($many, (n) => ({ data: -n, id: "b" + 30 * n }))).then(digest)',
-    "bulk.cancel($bulkId)", "bulk.remove($bulkId)", "bulk.retry($bulkId)", "bulk.update($bulkId, { data: $n })",
-    "bulk.add($n, { id: $bulkId, replace: true })", "bulk.get($bulkId).then((job) => [job?.state, job?.data, job?.result])",
+    "$oneOfBulk", "$oneOfBulk", "$oneOfBulk", "$oneOfBulk", "$oneOfBulk", "$oneOfBulk",
     "bulk.retryAll()", 'bulk.removeAll("done")', 'bulk.removeAll("failed")', "bulk.counts()",
   ],
 

@@ -1,6 +1,6 @@
 /** Describes what a program sees, without times and without the wording of the errors of devts. */
 import { createHash } from "node:crypto";
-import type { Jobs } from "@devts/devts/jobs";
+import type { JobFilter, Jobs } from "@devts/devts/jobs";
 import type { Topic } from "@devts/devts/topics";
 import type { Workflow } from "@devts/devts/workflows";
 
@@ -112,6 +112,16 @@ export async function backlogOf(
     all[list] = digest(jobs.sort());
   }
   return { ...all, counts: await queue.counts() };
+}
+
+/** Returns the id of the job at an index of a list, or one that no job has. */
+export async function idAt(
+  queue: Jobs<unknown, unknown>,
+  list: JobFilter,
+  index: number,
+): Promise<string> {
+  for await (const { id } of queue.list(list)) if (index-- === 0) return id;
+  return "none";
 }
 
 /** Adds up the results of many calls, and counts those that fail. */
