@@ -25,11 +25,14 @@ export class Gate {
   outcome: "commit" | "rollback" | null = null;
   /** Is called at the rollback, and for each refusal, which can also follow a commit. */
   onAbandoned: (() => void) | null = null;
+  /** Between the function's success and the commit: returns true if the running code is a wrapper of the transaction. */
+  isWrapper: (() => boolean) | null = null;
   #onRollback: Set<() => void> | null = null;
 
   /** Returns true if a statement may be sent now. */
   admit(): boolean {
-    if (this.outcome !== null || this.isFull) return false;
+    const isClosed = this.outcome !== null || this.isFull;
+    if (isClosed && !this.isWrapper?.()) return false;
     this.admitted++;
     return true;
   }
@@ -40,6 +43,7 @@ export class Gate {
   }
 
   close(outcome: "commit" | "rollback"): void {
+    this.isWrapper = null;
     if (this.outcome !== null) return;
     this.outcome = outcome;
     if (outcome === "commit") return;

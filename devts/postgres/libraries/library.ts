@@ -28,6 +28,8 @@ export interface Begun {
   readonly mayCrashIfTerminated?: boolean;
   /** `true` if the database runs no other statement until this transaction ends. */
   readonly isExclusive?: boolean;
+  /** `true` if `begin` travels with the next statement, although a subclass of the client may look for it. */
+  readonly hidesBegin?: boolean;
   /** Runs the statements of devts, which do not pass the gate. */
   readonly query: Query;
   /** `true` if a statement costs less without parameters, as the driver prepares none. */
@@ -120,14 +122,40 @@ export function queryBy(object: Properties, method: string): Query {
   return queryOf((text, values) => invoke(object, method, text, values));
 }
 
-/** Returns a stand-in for an object, with some other members. The object does not change. */
+/**
+ * Returns a stand-in for an object, with some other members. These call the methods of the object.
+ *
+ * An application may wrap such a method: it reads it from the stand-in, and assigns a function that calls it. That
+ * assignment reaches the object, so what it has read must from then on call the replaced method, and not the wrapper.
+ */
 export function standIn(object: Properties, members: Properties): Properties {
-  return new Proxy(object, {
+  const lent = new Map<PropertyKey, unknown>();
+  const replaced = new Map<unknown, unknown>();
+  function lend(name: PropertyKey): unknown {
+    const own = (...args: unknown[]): unknown => {
+      const method = replaced.get(own) ?? members[name];
+      return typeof method === "function" && method.apply(object, args);
+    };
+    lent.set(name, own);
+    return own;
+  }
+  return new Proxy<Record<PropertyKey, unknown>>(object, {
     get(target, name): unknown {
-      if (Object.hasOwn(members, name)) return Reflect.get(members, name);
+      if (Object.hasOwn(members, name)) {
+        const member = members[name];
+        return typeof member === "function"
+          ? lent.get(name) ?? lend(name)
+          : member;
+      }
       const value: unknown = Reflect.get(target, name);
       const isMethod = typeof value === "function" && name !== "constructor";
       return isMethod ? value.bind(target) : value;
+    },
+    set(target, name, value: unknown): boolean {
+      if (lent.has(name)) replaced.set(lent.get(name), target[name]);
+      lent.delete(name);
+      target[name] = replaced.get(value) ?? value;
+      return true;
     },
   });
 }

@@ -62,6 +62,13 @@ export async function borrow(pool: Properties): Promise<HeldConnection> {
   return new HeldConnection(propertiesOf(await invoke(pool, "connect")));
 }
 
+/** Returns true if a client or its subclass has another `query` than the class of pg, which also declares `escapeLiteral`. */
+function overridesQuery(client: object | null): boolean {
+  if (!client || Object.hasOwn(client, "escapeLiteral")) return false;
+  return Object.hasOwn(client, "query") ||
+    overridesQuery(Object.getPrototypeOf(client));
+}
+
 /** A connection of pg during one transaction. It is closed unless the database confirms the end of that transaction. */
 export class HeldConnection {
   /** The stand-in that the application or its ORM uses. */
@@ -94,6 +101,7 @@ export class HeldConnection {
       gate: this.#gate,
       query,
       prefersLiterals: true,
+      hidesBegin: this.#begin === "deferred" && overridesQuery(this.#client),
       // An empty statement causes no error, even in a transaction that has failed.
       probe: () => query(";"),
       isIntact: () => this.#isReadyWith("T"),
@@ -105,6 +113,7 @@ export class HeldConnection {
   /** Commits or rolls back. */
   async end(statement: string): Promise<unknown> {
     if (this.#state !== "open") throw endedError();
+    this.#gate.isWrapper = null;
     const result = await invoke(this.#client, "query", statement);
     if (this.#state === "open") this.#state = "ended";
     return result;
@@ -171,7 +180,11 @@ export class HeldConnection {
       return Promise.resolve({ rows: [] });
     }
     const callback = args.at(-1);
-    if (gate.admit()) {
+    const config = propertiesOf(args[0]);
+    // An ORM ends its transaction through this stand-in, too.
+    const ending = /^(commit|rollback);?$/i.exec(String(config.text ?? args[0]))
+      ?.[1]?.toLowerCase();
+    if (!(ending && gate.outcome) && gate.admit()) {
       if (typeof callback === "function") {
         // Knex and Sequelize get their errors this way.
         args[args.length - 1] = function (
@@ -185,13 +198,10 @@ export class HeldConnection {
       const result = this.#send(args);
       return isPromise(result) ? gate.handledAfterRollback(result) : result;
     }
-    const config = propertiesOf(args[0]);
     // A cursor or a stream has no promise that could reject.
     if (has(config, "submit")) throw gate.refusal();
-    // An ORM ends its transaction through this stand-in, too.
-    const text = String(config.text ?? args[0]).toLowerCase().replace(/;$/, "");
-    const answer = text === "rollback" || text === gate.outcome
-      ? this.end(text)
+    const answer = ending === "rollback" || ending === gate.outcome
+      ? this.end(ending)
       : gate.refuse();
     if (typeof callback !== "function") return answer;
     answer.then((result) => callback(null, result), (error) => callback(error));

@@ -5,9 +5,13 @@
  */
 import {
   type BackendContext,
+  inSection,
+  isInSection,
+  originOfSection,
   outsideSections,
   propertiesOf,
 } from "@devts/node/internal";
+import { gateOf } from "../libraries/gate.ts";
 import type { Begun, Library } from "../libraries/library.ts";
 import { libraryOf } from "../transactions.ts";
 import { drain } from "./drain.ts";
@@ -84,6 +88,7 @@ class Run<T> {
   /** Fails the current phase: the wait for a connection, or the work. It has no effect on a commit. */
   #fail: (reason: unknown) => void = this.#givenUp.reject;
   #done: { readonly value: T } | null = null;
+  #failed: { readonly error: unknown } | null = null;
   #isOver = false;
   #cancelLimit: (() => void) | null = null;
 
@@ -101,10 +106,11 @@ class Run<T> {
     try {
       await Promise.race([
         this.#givenUp.promise,
-        this.#library.transact(
-          propertiesOf(database),
-          (one) => this.#body(one),
-        ),
+        inSection(this, async () =>
+          await this.#library.transact(
+            propertiesOf(database),
+            (one) => this.#body(one),
+          )),
       ]);
       if (this.#done) return this.#done.value;
       // Knex resolves after a `rollback()` of the work.
@@ -112,7 +118,8 @@ class Run<T> {
     } catch (error) {
       // If the connection was cut, its backend may still run a statement.
       this.#fail(error);
-      throw error;
+      // The gate refuses the statements in a wrapper's `finally`, which must not hide the cause.
+      throw this.#failed && gateOf(error) ? this.#failed.error : error;
     } finally {
       this.#isOver = true;
       this.#cancelLimit?.();
@@ -147,7 +154,11 @@ class Run<T> {
     try {
       this.#done = { value: await promise };
       begun.gate.close("commit");
+      // With Drizzle and Knex, a wrapper of the application shares its transaction with the function.
+      begun.gate.isWrapper = () =>
+        isInSection(this) && originOfSection() !== begun.gate;
     } catch (error) {
+      this.#failed = { error };
       this.#limitRollback(begun, error);
       // Without a gate, only the database can refuse the statements of a function that still runs.
       const probe = (): Promise<unknown> =>

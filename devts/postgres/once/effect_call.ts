@@ -31,6 +31,7 @@ import {
   warnOfPool,
   warnOfSilence,
   warnOfSize,
+  warnOfSubclass,
   warnOfWrapper,
 } from "./effect_warnings.ts";
 import { endedError } from "../libraries/gate.ts";
@@ -105,6 +106,8 @@ interface Try extends Caller {
   /** The receipts that it has inserted. */
   fresh: readonly string[];
   begun?: Begun;
+  /** Number of statements that its gate had admitted when all were known to have succeeded. */
+  checked?: number;
 }
 
 /** One call of `once`. */
@@ -167,7 +170,14 @@ export class EffectCall {
         fresh: [],
       };
       try {
-        return this.#committed(one, await this.#transact(one));
+        const result = await this.#transact(one);
+        // After a failed statement, `commit` rolls back without an error. This one only counts if the receipts are missing.
+        if ((one.begun?.gate.admitted ?? 0) > (one.checked ?? Infinity)) {
+          throw new Error(
+            "Cannot commit once(): a wrapper of its transaction has rolled back, or caught an error of SQL",
+          );
+        }
+        return this.#committed(one, result);
       } catch (error) {
         const answer = await this.#failed(one, error);
         if (answer !== "again") return answer;
@@ -199,6 +209,7 @@ export class EffectCall {
         work: (begun) => {
           endWait();
           turns.begun(one);
+          if (begun.hidesBegin) warnOfSubclass(node);
           if (begun.isExclusive) {
             cancelWarning();
             cancelWarning = node.clock.after(
@@ -279,6 +290,7 @@ export class EffectCall {
     request.committing();
     gate.close("commit");
     one.phase = "committing";
+    one.checked = gate.admitted;
     return result;
   }
 

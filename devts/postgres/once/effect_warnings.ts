@@ -1,5 +1,10 @@
 /** Warnings about the transactions of `once`. Each appears at most once a minute, except that of a rejection. */
-import { type BackendContext, reasonOf, warnEvery } from "@devts/node/internal";
+import {
+  type BackendContext,
+  reasonOf,
+  warnEvery,
+  warnOnce,
+} from "@devts/node/internal";
 import { messageOf } from "../failures.ts";
 
 /** Wait for a connection after which the log warns, in ms. */
@@ -115,5 +120,13 @@ export function warnOfRejection(node: BackendContext, reason: unknown): void {
     `once() has ended its transaction, and ignores a rejection of code that its function has started: ${
       JSON.stringify(reasonOf(reason))
     }`,
+  );
+}
+
+export function warnOfSubclass(node: BackendContext): void {
+  warnOnce(
+    node,
+    "once subclass",
+    "once() sends `begin` together with the next statement, so a subclass of pg.Client that looks for it misses it. To get it alone, write `this.query = this.query.bind(this)` in the constructor",
   );
 }

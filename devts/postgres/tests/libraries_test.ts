@@ -3,15 +3,18 @@ import process from "node:process";
 import { pipeline } from "node:stream/promises";
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { drizzle } from "drizzle-orm/node-postgres";
+import { drizzle as drizzleSql } from "drizzle-orm/postgres-js";
 import knex, { type Knex } from "knex";
 import { Kysely, PostgresDialect, sql as raw } from "kysely";
 import pg from "pg";
 import Cursor from "pg-cursor";
 import postgresJs from "postgres";
 import { Sequelize } from "sequelize";
+import { propertiesOf } from "@devts/node/internal";
 import { DatabaseAddress } from "../_proxy.ts";
 import { Postgres, POSTGRES_BIN } from "../_server.ts";
 import type { TransactionOf } from "../once/begin.ts";
+import { invoke } from "../libraries/library.ts";
 import { postgres } from "../mod.ts";
 import { UserPool } from "../user_pool.ts";
 import { LIBRARIES } from "./_libraries.ts";
@@ -72,6 +75,50 @@ async function abortAfterReuse(
   resumed.resolve();
   await run("commit");
   assertEquals(await trial.sold(), "a");
+  await trial.reset();
+}
+
+/** Runs `once` with a database whose `transaction` sends a statement of its own after the function. */
+async function checkWrapper<D extends object>(
+  trial: Trial,
+  database: D,
+  run: (tx: TransactionOf<D>, text: string) => PromiseLike<unknown>,
+): Promise<void> {
+  type Work = (tx: TransactionOf<D>) => Promise<unknown>;
+  function call(work: Work, after: Work): Promise<unknown> {
+    const value = (body: Work, options: unknown): unknown =>
+      invoke(
+        propertiesOf(database),
+        "transaction",
+        (tx: TransactionOf<D>) => body(tx).finally(() => after(tx)),
+        options,
+      );
+    const wrapper: D = Object.create(database, { transaction: { value } });
+    return trial.job((once) => once(wrapper, work)).result;
+  }
+  const sell: Work = async (tx) => void await run(tx, SELL);
+  await trial.reset();
+  await assertRejects(
+    () => call(() => Promise.reject(new Error("sold out")), sell),
+    Error,
+    "sold out",
+  );
+  await assertRejects(() =>
+    call(sell, (tx) => Promise.allSettled([run(tx, "select 1 / 0")]))
+  );
+  assertEquals(await trial.sold(), "");
+
+  const resumed = Promise.withResolvers<void>();
+  let branch: Promise<unknown> | undefined;
+  await call((tx) => {
+    branch = resumed.promise.then(() => sell(tx));
+    return sell(tx);
+  }, async (tx) => {
+    resumed.resolve();
+    await assertRejects(async () => await branch);
+    await run(tx, "insert into sales values ('b')");
+  });
+  assertEquals(await trial.sold(), "a b");
   await trial.reset();
 }
 
@@ -337,6 +384,74 @@ Deno.test({
         once(wrapper, async (tx) => void await tx.raw(SELL))
       ).result;
       assertEquals(await trial.sold(), "a");
+    });
+
+    await test.step("a wrapper of the transaction can send statements after the function, and a branch of that cannot", async () => {
+      const [onPg, onSql] = [drizzle(newPool()), drizzleSql(sql)];
+      await checkWrapper(trial, onPg, (tx, text) => tx.execute(text));
+      await checkWrapper(trial, onSql, (tx, text) => tx.execute(text));
+      const db = stack.adopt(
+        knex({ client: "pg", connection: url }),
+        (one) => one.destroy(),
+      );
+      await checkWrapper(trial, db, (tx, text) => tx.raw(text));
+    });
+
+    await test.step("a function can wrap `query`, and restore it or leave it", async () => {
+      for (const end of ["deletes", "assigns", "leaves"]) {
+        const pool = newPool();
+        const seen: string[] = [];
+        let late = (): Promise<unknown> => Promise.resolve();
+        await trial.job((once) =>
+          once(pool, async (tx) => {
+            const { query } = tx;
+            Object.assign(tx, {
+              query: (
+                ...args: [string]
+              ): unknown => (seen.push(args[0]),
+                Reflect.apply(query, tx, args)),
+            });
+            await tx.query(ROWS);
+            if (end === "deletes") Reflect.deleteProperty(tx, "query");
+            if (end === "assigns") tx.query = query;
+            await tx.query(ROWS);
+            late = () => tx.query(ROWS);
+          })
+        ).result;
+        await assertRejects(late, Error, "it has ended");
+        await pool.query(ROWS);
+        assertEquals(
+          seen.filter((text) => text === ROWS).length,
+          end === "leaves" ? 3 : 1,
+        );
+      }
+    });
+
+    await test.step("a subclass of the client sees `begin` if it binds `query`, and otherwise causes a warning", async () => {
+      for (const binds of [true, false]) {
+        let sees = false;
+        class Client extends pg.Client {
+          constructor(config?: pg.ClientConfig) {
+            super(config);
+            if (binds) this.query = this.query.bind(this);
+          }
+        }
+        Object.assign(Client.prototype, {
+          query(this: Client, ...args: unknown[]): unknown {
+            sees ||= args[0] === "begin";
+            return Reflect.apply(pg.Client.prototype.query, this, args);
+          },
+        });
+        const pool = stack.adopt(
+          new pg.Pool({ connectionString: url, Client }),
+          (one) => one.end(),
+        );
+        await trial.job((once) => once(pool, () => {})).result;
+        assertEquals([sees, /a subclass/.test(trial.warnings.join())], [
+          binds,
+          !binds,
+        ]);
+      }
     });
 
     await test.step("afterCommit of Sequelize gets the transaction of the function", async () => {
