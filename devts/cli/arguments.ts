@@ -35,6 +35,7 @@ export const FLAGS: readonly string[] = [
   "freeze",
   "overwrite",
   "ignore-tables",
+  "include-handled",
   "yes",
 ];
 
@@ -104,7 +105,8 @@ export function readArguments(given: readonly string[]): Arguments {
   const names = [...OPTIONS.keys()];
   // The parser reads every value but "false" as true.
   const valued = given.find((arg) =>
-    /^--(freeze|overwrite|ignore-tables|yes)=(?!(true|false)$)/.test(arg)
+    /^--(freeze|overwrite|ignore-tables|include-handled|yes)=(?!(true|false)$)/
+      .test(arg)
   );
   if (valued) {
     throw new UsageError(`The option ${valued.split("=")[0]} takes no value`);

@@ -139,4 +139,15 @@ Deno.test("an operator repairs children", async (test) => {
       /its parent, the run "mail" of "orders", has handled/,
     );
   });
+
+  await test.step("--include-handled retries a job whose run has gone on", async () => {
+    await app.orders.remove("mail");
+    await app.orders.start("mail");
+    await eventually(async () => {
+      const { failed, handled } = await app.mails.stats();
+      return failed === 2 && handled === 1;
+    });
+    const { out } = await cli("jobs retry-all mails --include-handled");
+    assertEquals(out, 'Retried 2 failed jobs of "mails".\n');
+  });
 });
