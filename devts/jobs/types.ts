@@ -503,23 +503,25 @@ export interface Jobs<T, R, S = R> {
    */
   retry(id: string, changes?: JobUpdate<T>): Promise<boolean>;
   /**
-   * Retries all failed jobs. With `includeHandled`, that includes those whose parent has handled the failure and gone on.
-   * Use it for work that is still wanted then, such as a mail.
-   */
-  retryAll(options: { readonly includeHandled?: boolean }): Promise<number>;
-  /**
    * Retries all failed jobs, in the order in which they were added, and returns their number.
    *
-   * It skips the jobs whose failure belongs to a workflow: see {@linkcode Job.handling}.
+   * It skips the jobs whose failure belongs to a workflow: see {@linkcode Job.handling}. `includeHandled` also retries
+   * those whose parent has gone on. Use it for work that is still wanted then, such as a mail.
    *
    * @example
    * ```ts ignore
    * console.log(`${await app.mails.retryAll()} mails wait again`);
    * ```
    *
+   * @param options Other values are accepted too, as a scheduler passes arguments of its own to a callback.
    * @throws {JobError} If the queue is full. The first jobs may have been retried.
    */
-  retryAll(): Promise<number>;
+  retryAll(
+    options?:
+      | { readonly includeHandled?: boolean }
+      | NonNullable<unknown>
+      | void,
+  ): Promise<number>;
   /**
    * Ends the delay of all delayed jobs, in their order, and returns their number.
    *
