@@ -561,7 +561,8 @@ export class Messenger implements ScopeHost {
 
 /** Returns what features know of their node. */
 function nodeInternals(
-  { storage, voters, acceptLoss = false, middleware = [] }: NodeParts,
+  { storage, voters, acceptLoss = false, heapReserve, middleware = [] }:
+    NodeParts,
   defaults: OptionDefaults,
   messenger: Messenger,
   services: Services,
@@ -574,6 +575,7 @@ function nodeInternals(
     storage,
     voters,
     acceptLoss,
+    heapReserve: heapReserve ?? defaults.heapReserve,
     defaults,
     start: { isAlone: false, checks: new Set() },
     isExiting: false,

@@ -574,6 +574,8 @@ export interface NodeParts {
   readonly acceptLoss?: boolean | undefined;
   /** Chooses safer defaults for the options of its features. Later releases may add values. */
   readonly defaults?: "1.0" | undefined;
+  /** The part of the heap limit that objects do not count on, in bytes. */
+  readonly heapReserve?: number | "auto" | undefined;
   /** Limits of the node. */
   readonly limits: NodeLimits;
   /**

@@ -14,10 +14,12 @@ import { inspect } from "@devts/devts/inspect";
 import { jobs } from "@devts/devts/jobs";
 import { memoryStorage, type Storage } from "@devts/devts/storage";
 import { postgres } from "@devts/devts/storage/postgres";
+import { testClock } from "@devts/devts/testing";
 import { memory } from "@devts/devts/transport/memory";
-import { ChildRestartError } from "@devts/devts/workflows";
+import { ChildRestartError, workflow } from "@devts/devts/workflows";
 import { Postgres, POSTGRES_BIN } from "../devts/postgres/_server.ts";
-import type { OptionDefaults } from "../node/common/defaults.ts";
+import type { OptionDefaults } from "@devts/node/internal";
+import { TEST_CONFIG } from "../tools/members.ts";
 
 type Defaults = NodeOptions["defaults"];
 
@@ -29,12 +31,16 @@ type Probes = {
   ) => Promise<OptionDefaults[N]>;
 };
 
+const RESERVE = 192 * 2 ** 20;
+
 /** The values without `defaults`, and with "1.0". A released column never changes. */
 const TABLE = {
   allowAnonymous: [true, false],
   allowActions: [true, false],
   restart: [true, false],
+  keepFailedChildren: [false, true],
   conflictRetry: ["function", "handler"],
+  heapReserve: [RESERVE, "auto"],
 } satisfies {
   [N in keyof OptionDefaults]: [OptionDefaults[N], OptionDefaults[N]];
 };
@@ -132,6 +138,43 @@ const PROBES: Probes = {
     return charges === 2;
   },
 
+  async keepFailedChildren(defaults, options) {
+    using clock = testClock();
+    await using node = newNode(defaults);
+    const sales = node.use(
+      "sales",
+      workflow(() => Promise.reject(new Error("no")), { keepFailed: 1_000 }),
+    );
+    const orders = node.use(
+      "orders",
+      workflow(
+        (step) => step.call("sell", sales, undefined, { id: "sale" }),
+        options,
+      ),
+    );
+    await node.start();
+    await assertRejects(async () => orders.result(await orders.start()));
+    await clock.advance(60_000);
+    return await sales.get("sale") !== null;
+  },
+
+  async heapReserve(defaults, options) {
+    const { stdout } = await new Deno.Command(Deno.execPath(), {
+      args: [
+        "run",
+        "-A",
+        `--config=${TEST_CONFIG}`,
+        "--v8-flags=--max-old-space-size=256",
+        import.meta.resolve("./harness/heap_program.ts"),
+        JSON.stringify({ defaults, ...options }),
+      ],
+      stderr: "inherit",
+    }).output();
+    const text = new TextDecoder().decode(stdout);
+    assertMatch(text, /^(?:keeps|evicts) objects/);
+    return text.startsWith("keeps") ? "auto" : RESERVE;
+  },
+
   async conflictRetry(defaults, options) {
     await using server = await Postgres.start();
     await using stack = new AsyncDisposableStack();
@@ -201,4 +244,12 @@ Deno.test("an unknown value of defaults throws", () => {
       'the string "1.0"',
     );
   }
+});
+
+Deno.test("a heapReserve in the wrong unit is refused", () => {
+  assertThrows(
+    () => createNode({ cluster: "shop", heapReserve: 192 }),
+    RangeError,
+    "bytes",
+  );
 });

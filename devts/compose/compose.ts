@@ -11,6 +11,7 @@ import {
   checkNodeBacking,
   isPromiseReplaced,
   type OptionNames,
+  quoted,
   timeOfDay,
   warnOfUnknown,
   warnWithLine,
@@ -89,6 +90,13 @@ export interface NodeOptions {
    * @default {false}
    */
   readonly acceptLoss?: boolean | undefined;
+  /**
+   * The part of V8's `heap_size_limit` that objects do not count on, in bytes, up to two thirds of that limit. A larger
+   * reserve evicts idle objects sooner. `"auto"` reserves only V8's young generation. Bun has no such limit.
+   *
+   * @default {"auto" with `defaults: "1.0"`, otherwise 192 MiB}
+   */
+  readonly heapReserve?: number | "auto" | undefined;
   /**
    * Transport that connects the node to others.
    *
@@ -285,6 +293,17 @@ function refuseUncalled({ transport, codec, protocol }: NodeOptions): void {
   }
 }
 
+function checkHeapReserve({ heapReserve = "auto" }: NodeOptions): void {
+  if (
+    heapReserve === "auto" || Number.isFinite(heapReserve) && heapReserve >= MIB
+  ) return;
+  throw new RangeError(
+    `Cannot create a node with the heapReserve ${
+      quoted(heapReserve)
+    }: pass "auto", or at least 1 MiB in bytes`,
+  );
+}
+
 /** The names of all options of {@linkcode createNode}. */
 export const OPTIONS: OptionNames<NodeOptions> = {
   cluster: true,
@@ -293,6 +312,7 @@ export const OPTIONS: OptionNames<NodeOptions> = {
   storage: true,
   voters: true,
   acceptLoss: true,
+  heapReserve: true,
   transport: true,
   plugins: true,
   linkPlugins: true,
@@ -319,6 +339,12 @@ export const OPTIONS: OptionNames<NodeOptions> = {
 /** Logs a warning for options that have no effect. */
 function warnOfUnused(options: NodeOptions, logger: Logger): void {
   warnOfUnknown(logger, options, OPTIONS);
+  if (typeof options.heapReserve === "number" && "Bun" in globalThis) {
+    warnWithLine(
+      logger,
+      "`heapReserve` has no effect in Bun: give objects a `maxMemory`",
+    );
+  }
   if (!lacksSecret(options)) return;
   warnWithLine(
     logger,
@@ -354,6 +380,7 @@ export function compose(
   }
   refuseText(options);
   refuseUncalled(options);
+  checkHeapReserve(options);
   checkNodeBacking(options);
   const { advertise = [], linkPlugins = [], limits = {} } = options;
   const id = options.identity?.id ?? options.id ??
@@ -396,6 +423,7 @@ export function compose(
     voters: options.voters,
     acceptLoss: options.acceptLoss,
     defaults: options.defaults,
+    heapReserve: options.heapReserve,
     limits,
     slowLink: options.slowLink ?? "drop-newest",
     ...(options.contract && { contract: options.contract }),

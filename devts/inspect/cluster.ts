@@ -5,7 +5,7 @@ import {
   backlogReader,
   describeUnused,
   internalsOf,
-  type NodeInternals,
+  type OptionDefaults,
   type Repeats,
   repeatsOf,
   unusedFeaturesOf,
@@ -95,7 +95,7 @@ export interface Inspector {
   readonly workflows: ClusterWorkflows;
   readonly bench: Bench;
   readonly clock: Clock;
-  readonly defaults: NodeInternals["defaults"];
+  readonly defaults: OptionDefaults;
   readonly backlogs: BacklogReader;
   readonly repeats: ReadonlySet<Repeats>;
 }

@@ -36,9 +36,9 @@ export interface RuleSet extends RunRules {
   readonly checksDeterminism: boolean;
   /** A second start with another input is refused, and so is a message to an unknown id without `early`. */
   readonly checksIds: boolean;
-  /** The command line needs `--yes` for a retry that restarts a child run, and the server logs each restart. */
+  /** The command line needs `--yes` for a retry that restarts a child run. */
   readonly confirmsRestarts: boolean;
-  /** A failed run keeps its failed child runs for as long as itself. Its retry would otherwise restart them. */
+  /** The option `keepFailedChildren` is on by default. */
   readonly keepsFailedChildren: boolean;
 }
 

@@ -67,6 +67,13 @@ export interface WorkflowOptions extends StepOptions, ObjectsOptions {
    */
   readonly keepFailed?: number;
   /**
+   * `true` to keep the failed child runs of a failed run for as long as that run, so that its retry can continue them.
+   * Their ids stay taken meanwhile.
+   *
+   * @default {true in a definition, or if the node has `defaults: "1.0"`; otherwise false}
+   */
+  readonly keepFailedChildren?: boolean;
+  /**
    * Time after which the running steps of a silent server run again on another one, in ms.
    *
    * @default {30_000}
@@ -592,13 +599,6 @@ export interface Workflow<I, R, M = unknown> extends AsyncDisposable {
    */
   cancel(id: string): Promise<boolean>;
   /**
-   * Continues a failed run. `restart` allows a child run that was cancelled, was removed or has expired to repeat all
-   * its work. It defaults to false if the node has `defaults: "1.0"`, and otherwise to true.
-   *
-   * @returns Rejects with a `ChildRestartError` if there is such a child and `restart` is false. Nothing has changed then.
-   */
-  retry(id: string, options: { readonly restart?: boolean }): Promise<boolean>;
-  /**
    * Continues a failed run, and repeats the failed steps on which no later step rests, also one whose result
    * could not be stored. A blocked run tries again at once.
    *
@@ -609,9 +609,15 @@ export interface Workflow<I, R, M = unknown> extends AsyncDisposable {
    * }
    * ```
    *
-   * @returns Resolves to false if there is no such run.
+   * @param options `restart` allows a child run that was cancelled, was removed or has expired to repeat all its work.
+   * It defaults to false if the node has `defaults: "1.0"`, and otherwise to true. A number is ignored, as `map` passes one.
+   * @returns Resolves to false if there is no such run. Rejects with a `ChildRestartError`, and changes nothing, if a
+   * child would restart although `restart` is false.
    */
-  retry(id: string): Promise<boolean>;
+  retry(
+    id: string,
+    options?: { readonly restart?: boolean } | number,
+  ): Promise<boolean>;
   /**
    * Deletes a run in any state, without running any more of its code. Resolves to false if there is none.
    *

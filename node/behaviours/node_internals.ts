@@ -36,6 +36,7 @@ export interface NodeInternals {
   readonly storage: Storage | undefined;
   readonly voters: readonly string[] | undefined;
   readonly acceptLoss: boolean;
+  readonly heapReserve: OptionDefaults["heapReserve"];
   readonly defaults: OptionDefaults;
   readonly start: StartFacts;
   /** `true` once the process waits for its last requests, after which it drains the node and exits. */

@@ -14,22 +14,30 @@ export interface OptionDefaults {
   readonly allowActions: boolean;
   /** An option of a workflow's `retry`. */
   readonly restart: boolean;
+  /** An option of `workflow`. */
+  readonly keepFailedChildren: boolean;
   /** An option of `once`. */
   readonly conflictRetry: "function" | "handler";
+  /** An option of the node. */
+  readonly heapReserve: number | "auto";
 }
 
 const ORIGINAL: OptionDefaults = {
   allowAnonymous: true,
   allowActions: true,
   restart: true,
+  keepFailedChildren: false,
   conflictRetry: "function",
+  heapReserve: 192 * 2 ** 20,
 };
 
 const V1_0: OptionDefaults = {
   allowAnonymous: false,
   allowActions: false,
   restart: false,
+  keepFailedChildren: true,
   conflictRetry: "handler",
+  heapReserve: "auto",
 };
 
 /**

@@ -37,7 +37,7 @@ import type { LeaseClock } from "../common/lease_clock.ts";
 import { pulseOf } from "../behaviours/pulse.ts";
 import { OwnerMonitor } from "./client/owner_monitor.ts";
 import { ServerMonitor } from "./client/server_monitor.ts";
-import { MemoryBudget, sharedBudgetOf } from "./owner/memory/memory_budget.ts";
+import { budgetOf } from "./owner/memory/memory_budget.ts";
 import type { OwnedPartition } from "./owner/partition.ts";
 import {
   DELIVER,
@@ -261,9 +261,7 @@ function hostOf(
     firstCount: options.copies ?? (mayBeAlone(coordination) ? 1 : 3),
     isAlone: coordination.isAlone === true,
     idle: options.idle ?? 60_000,
-    memory: options.maxMemory === undefined
-      ? sharedBudgetOf(scope)
-      : new MemoryBudget(scope.clock, options.maxMemory),
+    memory: budgetOf(scope, options.maxMemory),
     acceptsLoss: acceptsLoss(scope, options),
     // Queues and topics pass on their options, where this one is about handlers.
     doneOnReturn: options.doneOnReturn === true && !traitsOf(shared.Class),

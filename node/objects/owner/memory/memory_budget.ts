@@ -8,7 +8,7 @@
  */
 import type { Clock } from "@devts/routing";
 import type { Scope } from "../../../behaviours/scope.ts";
-import { perNode } from "../../../behaviours/scope_internals.ts";
+import { internalsOf, perNode } from "../../../behaviours/scope_internals.ts";
 import { OutageError } from "../../replication/quorum.ts";
 import { type Heap, readHeap } from "./heap.ts";
 
@@ -256,5 +256,17 @@ export class MemoryBudget {
 }
 
 /** Returns the default budget, which the features of a node share. */
-export const sharedBudgetOf: (scope: Pick<Scope, "clock">) => MemoryBudget =
-  perNode(({ clock }) => new MemoryBudget(clock));
+const sharedBudgetOf = perNode(newBudget);
+
+/** Returns the budget of a feature with the option `maxMemory`, or without it. */
+export function budgetOf(
+  scope: Pick<Scope, "clock">,
+  limit: number | undefined,
+): MemoryBudget {
+  return limit === undefined ? sharedBudgetOf(scope) : newBudget(scope, limit);
+}
+
+function newBudget(scope: Pick<Scope, "clock">, limit?: number): MemoryBudget {
+  const { heapReserve } = internalsOf(scope).node;
+  return new MemoryBudget(scope.clock, limit, () => readHeap(heapReserve));
+}
