@@ -3,6 +3,7 @@
  * the two. The release's own tests only cover the cases that somebody has thought of.
  */
 import { assert, assertEquals, fail } from "@std/assert";
+import { faultTest } from "../tools/_depth.ts";
 import { ROOT } from "../tools/members.ts";
 import { POSTGRES_BIN } from "./harness/_postgres.ts";
 import { checkoutOf, PREVIOUS, sharedCheckoutOf } from "./harness/released.ts";
@@ -151,7 +152,7 @@ Deno.test("the usual seeds find planted breaks", { ignore }, async (test) => {
     const source = await Deno.readTextFile(file);
     assert(source.includes(code), `${path} lacks ${code}`);
     await Deno.writeTextFile(file, source.replace(code, fault));
-    await test.step(name, async () => {
+    await test.step(faultTest(name, async () => {
       await using sides = sidesWith(copy);
       // After a change of the grammar, another seed may find it.
       for (let n = 0; n < kind.usual; n++) {
@@ -164,7 +165,7 @@ Deno.test("the usual seeds find planted breaks", { ignore }, async (test) => {
         }
       }
       fail("No program has another result");
-    });
+    }));
     await Deno.writeTextFile(file, source);
   }
 });

@@ -75,6 +75,8 @@ export const LONG: readonly string[] = [
   "tests/gateway_proxies_test.ts",
   "tests/ledger_example_test.ts",
   "tests/tiers_test.ts",
+  // It tests the random programs, and not this release.
+  "tests/released_breaks_test.ts",
   // Costs, not results.
   "devts/postgres/old_snapshots_test.ts",
   "node/objects/tests/many_features_test.ts",
