@@ -80,6 +80,12 @@ export const ALLOWED: readonly Allowed[] = [
     "An unhandled rejection in a workflow would end each server that replays the run. `once` shares its listener, for the statements that a rollback rejects.",
   ],
   [
+    "devts/postgres/libraries/library.ts",
+    "patch",
+    1,
+    "A stand-in passes the application's own assignments on, as a proxy without a trap does.",
+  ],
+  [
     "devts/compose/web_servers.ts",
     "patch",
     4,

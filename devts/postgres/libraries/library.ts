@@ -123,39 +123,35 @@ export function queryBy(object: Properties, method: string): Query {
 }
 
 /**
- * Returns a stand-in for an object, with some other members. These call the methods of the object.
+ * Returns a stand-in for an object, with some other members.
  *
- * An application may wrap such a method: it reads it from the stand-in, and assigns a function that calls it. That
- * assignment reaches the object, so what it has read must from then on call the replaced method, and not the wrapper.
+ * An application wraps a member by reading it, and then assigning to it. Such a wrapper stays on the stand-in: on the
+ * object, the member would call it in turn. All other assignments reach the object.
  */
 export function standIn(object: Properties, members: Properties): Properties {
-  const lent = new Map<PropertyKey, unknown>();
-  const replaced = new Map<unknown, unknown>();
-  function lend(name: PropertyKey): unknown {
-    const own = (...args: unknown[]): unknown => {
-      const method = replaced.get(own) ?? members[name];
-      return typeof method === "function" && method.apply(object, args);
-    };
-    lent.set(name, own);
-    return own;
-  }
-  return new Proxy<Record<PropertyKey, unknown>>(object, {
+  const read = new Map<PropertyKey, unknown>();
+  const proxy: Properties = new Proxy(object, {
     get(target, name): unknown {
       if (Object.hasOwn(members, name)) {
-        const member = members[name];
-        return typeof member === "function"
-          ? lent.get(name) ?? lend(name)
-          : member;
+        if (!read.has(name)) read.set(name, members[name]);
+        return read.get(name);
       }
       const value: unknown = Reflect.get(target, name);
       const isMethod = typeof value === "function" && name !== "constructor";
       return isMethod ? value.bind(target) : value;
     },
-    set(target, name, value: unknown): boolean {
-      if (lent.has(name)) replaced.set(lent.get(name), target[name]);
-      lent.delete(name);
-      target[name] = replaced.get(value) ?? value;
+    set(target, name, value: unknown, receiver: unknown): boolean {
+      const wraps = receiver === proxy && read.has(name);
+      if (wraps) read.set(name, value);
+      return wraps || Reflect.set(target, name, value, receiver);
+    },
+    deleteProperty(target, name): boolean {
+      if (!read.has(name) || read.get(name) === members[name]) {
+        return Reflect.deleteProperty(target, name);
+      }
+      read.set(name, members[name]);
       return true;
     },
   });
+  return proxy;
 }

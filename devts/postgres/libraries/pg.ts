@@ -26,7 +26,7 @@ export const PG: Library = {
   async transact(pool, body) {
     const held = await borrow(pool);
     try {
-      await invoke(held.client, "query", "begin");
+      await held.query("begin");
       await body(held.begun(held.client));
       await held.end("commit");
     } finally {
@@ -73,6 +73,8 @@ function overridesQuery(client: object | null): boolean {
 export class HeldConnection {
   /** The stand-in that the application or its ORM uses. */
   readonly client: Properties;
+  /** The `query` of the stand-in, without a wrapper of the application. */
+  readonly query = (...args: unknown[]): unknown => this.#query(args);
   readonly #gate = new Gate();
   readonly #client: Properties;
   readonly #giveBack: (mustClose: boolean) => unknown;
@@ -88,7 +90,7 @@ export class HeldConnection {
     this.#client = client;
     this.#giveBack = giveBack;
     this.client = standIn(client, {
-      query: (...args: unknown[]) => this.#query(args),
+      query: this.query,
       release: () => {},
     });
   }
@@ -134,7 +136,9 @@ export class HeldConnection {
 
   #leave(): void {
     if (this.#state === "released") return;
-    const mustClose = this.#state === "open";
+    // A wrapper ends with the stand-in, but the application may have marked the connection as wrapped.
+    const mustClose = this.#state === "open" ||
+      this.client.query !== this.query;
     this.forget();
     this.#giveBack(mustClose);
   }

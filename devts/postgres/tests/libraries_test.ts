@@ -415,16 +415,33 @@ Deno.test({
             if (end === "deletes") Reflect.deleteProperty(tx, "query");
             if (end === "assigns") tx.query = query;
             await tx.query(ROWS);
-            late = () => tx.query(ROWS);
+            late = () => Reflect.apply(query, tx, [ROWS]);
           })
         ).result;
         await assertRejects(late, Error, "it has ended");
+        assertEquals(pool.totalCount, end === "leaves" ? 0 : 1);
         await pool.query(ROWS);
         assertEquals(
           seen.filter((text) => text === ROWS).length,
-          end === "leaves" ? 3 : 1,
+          end === "leaves" ? 2 : 1,
         );
       }
+    });
+
+    await test.step("an object that derives from the transaction keeps its own properties", async () => {
+      await trial.reset();
+      await trial.job((once) =>
+        once(newPool(), async (tx) => {
+          const query = (text: string): unknown => tx.query(text);
+          const views: { item: string; query: typeof query }[] = ["a", "b"].map(
+            (item) => Object.assign(Object.create(tx), { item, query }),
+          );
+          for (const view of views) {
+            await view.query(`insert into sales values ('${view.item}')`);
+          }
+        })
+      ).result;
+      assertEquals(await trial.sold(), "a b");
     });
 
     await test.step("a subclass of the client sees `begin` if it binds `query`, and otherwise causes a warning", async () => {
