@@ -47,7 +47,7 @@ async function main(args: Arguments): Promise<void> {
 
   const node = createNode<WebEvents>({
     ...options,
-    router: natsRouter({ servers, cluster: options.cluster, defaults: "1.0" }),
+    router: natsRouter({ servers, cluster: options.cluster }),
   });
   const entries = node.use("store", store());
   const app = webApp(node, entries);
