@@ -6,7 +6,7 @@ import { mapAsObject } from "../../workflows/admin/run_view.ts";
 export const BRIEF = 2_000;
 export const FULL = 20_000;
 /** Stands for a value that could not be redacted. */
-export const HIDDEN = "(hidden)";
+const HIDDEN = "(hidden)";
 
 /** The origin of a value that {@linkcode Redact} gets. */
 export interface RedactContext {
