@@ -107,8 +107,20 @@ export interface FaultTarget {
   ): Partial<LinkShape>;
 }
 
-/** Applies a fault. Returns a function that ends it. */
-export function applyFault(network: FaultTarget, fault: Fault): () => void {
+type ShapeFault = Extract<Fault, { do: "shape" }>;
+
+/** A `shape` fault that has yet to end, with the values that it has replaced. */
+export interface ActiveShape {
+  readonly fault: ShapeFault;
+  before: Partial<LinkShape>;
+}
+
+/** Applies a fault, and keeps the network's `shapes` up to date. Returns a function that ends it. */
+export function applyFault(
+  network: FaultTarget,
+  fault: Fault,
+  shapes: ActiveShape[],
+): () => void {
   switch (fault.do) {
     case "crash": {
       const host = network.host(fault.node);
@@ -139,16 +151,34 @@ export function applyFault(network: FaultTarget, fault: Fault): () => void {
     case "slow":
       network.host(fault.node).slow(fault.pace);
       return () => network.host(fault.node).slow(0);
-    case "shape": {
-      const before = network.shape(fault.shape, fault.link);
-      return () => {
-        network.shape(before, fault.link);
-      };
-    }
+    case "shape":
+      return applyShape(network, fault, shapes);
     case "clock":
       network.host(fault.node).setClock(fault.skew);
       return noop;
   }
+}
+
+function applyShape(
+  network: FaultTarget,
+  fault: ShapeFault,
+  shapes: ActiveShape[],
+): () => void {
+  const { link } = fault;
+  const own: ActiveShape = { fault, before: network.shape(fault.shape, link) };
+  if (fault.for === undefined) return noop;
+  shapes.push(own);
+  return () => {
+    const index = shapes.indexOf(own);
+    shapes.splice(index, 1);
+    network.shape(own.before, link);
+    // Later faults go on, and must not restore the values of this one when they end.
+    for (const later of shapes.slice(index)) {
+      const { shape, link: other } = later.fault;
+      if (other?.from !== link?.from || other?.to !== link?.to) continue;
+      later.before = network.shape(shape, link);
+    }
+  };
 }
 
 function restart(host: VirtualHost): void {

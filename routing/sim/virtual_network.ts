@@ -1,4 +1,9 @@
-import { applyFault, type Fault, type NetworkPartition } from "./faults.ts";
+import {
+  type ActiveShape,
+  applyFault,
+  type Fault,
+  type NetworkPartition,
+} from "./faults.ts";
 import { seededRandom, seedFor } from "../common/random.ts";
 import { VirtualClock } from "./virtual_clock.ts";
 import { MachineHost } from "./virtual_machine.ts";
@@ -108,6 +113,7 @@ export class VirtualNetwork {
   readonly #hosts = new Map<NodeId, WiredHost>();
   readonly #addressBook = new AddressBook();
   readonly #listeners = new Map<string, SimListener>();
+  readonly #shapes: ActiveShape[] = [];
   readonly #goals: {
     readonly name: string;
     readonly check: (network: VirtualNetwork) => void;
@@ -351,18 +357,22 @@ export class VirtualNetwork {
   }
 
   #apply(fault: Fault): void {
-    const end = applyFault({
-      host: (id) => this.#host(id),
-      leave: (id) => this.#node(id).leave(),
-      connect: (from, to) => this.connect(from, to),
-      disconnect: (a, b) => this.disconnect(a, b),
-      partition: (one, other, how) => this.partition(one, other, how),
-      heal: (one, other) => {
-        for (const a of one) for (const b of other) this.heal(a, b);
+    const end = applyFault(
+      {
+        host: (id) => this.#host(id),
+        leave: (id) => this.#node(id).leave(),
+        connect: (from, to) => this.connect(from, to),
+        disconnect: (a, b) => this.disconnect(a, b),
+        partition: (one, other, how) => this.partition(one, other, how),
+        heal: (one, other) => {
+          for (const a of one) for (const b of other) this.heal(a, b);
+        },
+        healAll: () => this.healAll(),
+        shape: (change, link) => this.shape(change, link),
       },
-      healAll: () => this.healAll(),
-      shape: (change, link) => this.shape(change, link),
-    }, fault);
+      fault,
+      this.#shapes,
+    );
     if (fault.for !== undefined) this.#world.plan(fault.for, end);
   }
 

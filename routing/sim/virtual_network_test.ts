@@ -199,6 +199,26 @@ Deno.test("VirtualNetwork.shape() changes one direction of one link, or all othe
   assertEquals(probe.times, [clockAt + 50]);
 });
 
+Deno.test("VirtualNetwork.play() ends each of several overlapping shapes at its own time", () => {
+  for (const link of [undefined, { from: "a", to: "b" }]) {
+    const { network } = pair();
+    const fault = { do: "shape", ...link && { link } } as const;
+    const back = { from: "b", to: "a" };
+    network.play([
+      { at: 5, ...fault, shape: { latency: 50, loss: 0.3 }, for: 20 },
+      { at: 15, ...fault, shape: { latency: 70 }, for: 40 },
+      { at: 16, do: "shape", link: back, shape: { latency: 9 }, for: 90 },
+      { at: 35, ...fault, shape: { loss: 0.5 }, for: 10 },
+    ]);
+    const steps = [[50, 0.3], [70, 0.3], [70, 0], [70, 0.5], [70, 0], [1, 0]];
+    for (const expected of steps) {
+      network.clock.tick(10);
+      const { latency, loss } = network.shape({}, link);
+      assertEquals([latency, loss], expected);
+    }
+  }
+});
+
 Deno.test("VirtualNetwork rejects options out of range", () => {
   for (
     const options of [

@@ -149,6 +149,10 @@ testSeeds(
   },
 );
 
+Deno.test("durable calls arrive after overlapping periods of packet loss", async () => {
+  assertEquals(await failureOf(PARTS, 798867455), null);
+});
+
 /** Each fault has a seed that finds it. */
 const FAULTS: Readonly<Record<string, Mutation & { seed: number }>> = {
   "a call has no receipt": {

@@ -151,6 +151,10 @@ testSeeds(
   },
 );
 
+Deno.test("items arrive after overlapping periods of packet loss", async () => {
+  assertEquals(await failureOf(PARTS, 798867465), null);
+});
+
 /** Each fault has a seed that finds it. */
 const FAULTS: Readonly<Record<string, Mutation & { seed: number }>> = {
   "items are sent before their commit": {
