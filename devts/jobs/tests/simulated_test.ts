@@ -16,7 +16,7 @@ async function run(
   isOnDatabase: boolean,
   isSlow = false,
 ): Promise<boolean> {
-  const registers = memoryRegisters();
+  let registers = memoryRegisters();
   /** Jobs that were added and not done. */
   const open = new Set<string>();
   const done = new Set<string>();
@@ -32,7 +32,14 @@ async function run(
     shrinkRuns: 0,
     settle: 120_000,
   }, {
-    start({ createNode, storage, parts: { clock, random } }) {
+    start({ id, ids, createNode, storage, parts: { clock, random } }) {
+      // A failed script, and some others, run again with new machines.
+      if (id === ids[0] && clock.now() === 0) {
+        registers = memoryRegisters();
+        database = undefined;
+        open.clear();
+        done.clear();
+      }
       const options = { perKey: 2, lease: 10_000, attempts: 20 };
       const shared = database ??= new MemoryDatabase(clock, 2);
       if (isSlow) shared.slowsAt ??= seededRandom(seed);

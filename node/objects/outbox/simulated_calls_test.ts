@@ -89,7 +89,7 @@ function bankOf(
 
 /** Returns what is wrong after a run, or `null`. Even seeds use the rules of a definition. */
 async function failureOf(parts: Parts, seed: number): Promise<string | null> {
-  const registers = memoryRegisters();
+  let registers = memoryRegisters();
   const acknowledged = new Map<string, number>();
   const audited = new WeakSet<Bank>();
   let lastWrite = 0;
@@ -102,7 +102,13 @@ async function failureOf(parts: Parts, seed: number): Promise<string | null> {
     shrinkRuns: 0,
     settle: 400_000,
   }, {
-    start({ createNode, storage, parts: { clock } }) {
+    start({ id, ids, createNode, storage, parts: { clock } }) {
+      // A failed script, and some others, run again with new machines.
+      if (id === ids[0] && clock.now() === 0) {
+        registers = memoryRegisters();
+        acknowledged.clear();
+        finding = "";
+      }
       const bank = createNode().use(
         "bank",
         (scope) =>
@@ -151,6 +157,10 @@ testSeeds(
 
 Deno.test("durable calls arrive after overlapping periods of packet loss", async () => {
   assertEquals(await failureOf(PARTS, 798867455), null);
+});
+
+Deno.test("a seed that the simulator runs twice gives the same run", async () => {
+  assertEquals(await failureOf(PARTS, 100), null);
 });
 
 /** Each fault has a seed that finds it. */

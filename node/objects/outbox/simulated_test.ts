@@ -80,7 +80,7 @@ function featuresOf(
 
 /** Returns what is wrong after a run, or `null`. */
 async function failureOf(parts: Parts, seed: number): Promise<string | null> {
-  const registers = memoryRegisters();
+  let registers = memoryRegisters();
   const acknowledged = new Map<string, number>();
   /** The last result of each node's reads; "" if all was right. */
   const findings = new WeakMap<Features, string>();
@@ -95,7 +95,14 @@ async function failureOf(parts: Parts, seed: number): Promise<string | null> {
     shrinkRuns: 0,
     settle: 120_000,
   }, {
-    start({ createNode, storage, parts: { clock } }) {
+    start({ id, ids, createNode, storage, parts: { clock } }) {
+      // A failed script, and some others, run again with new machines.
+      if (id === ids[0] && clock.now() === 0) {
+        registers = memoryRegisters();
+        acknowledged.clear();
+        finding = "";
+        writing = 0;
+      }
       const features = createNode().use(
         "shop",
         (scope) =>
@@ -153,6 +160,10 @@ testSeeds(
 
 Deno.test("items arrive after overlapping periods of packet loss", async () => {
   assertEquals(await failureOf(PARTS, 798867465), null);
+});
+
+Deno.test("a seed that the simulator runs twice gives the same run", async () => {
+  assertEquals(await failureOf(PARTS, 100), null);
 });
 
 /** Each fault has a seed that finds it. */
