@@ -225,3 +225,24 @@ Deno.test("Program.storage rejects a table that is open already", async () => {
   );
   assertEquals(failure, null);
 });
+
+Deno.test("simulateStore() lets a write spread that takes effect after the last step", async () => {
+  const script = [{ at: 0, do: "write", node: "n0", key: "k0" }] as const;
+  for (const spreads of [true, false]) {
+    const copies = new Map<string, string>();
+    const report = await simulateStore({ nodes: 2, seed: 1, script }, {
+      start({ createNode, id, parts: { clock } }) {
+        createNode();
+        copies.delete(id);
+        return { id, clock };
+      },
+      async write({ id, clock }, _key, value) {
+        await new Promise<void>((resolve) => clock.after(500, resolve));
+        copies.set(id, value);
+        if (spreads) clock.after(500, () => copies.set("n1", value));
+      },
+      read: ({ id }, key) => key === "k0" ? copies.get(id) : undefined,
+    });
+    assertEquals(report.failure === null, spreads, `${report}`);
+  }
+});

@@ -68,6 +68,7 @@ export interface SimulateOptions {
   readonly length?: number;
   /**
    * Maximum time after the last fault until all nodes have the same contents, in virtual ms.
+   * If requests are still open then, the nodes get this time again after them.
    *
    * @default {30_000}
    */

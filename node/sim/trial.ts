@@ -110,6 +110,8 @@ export class Trial<S> {
     while (this.#isAsked() && clock.now() < healed + RETURN) {
       await clock.pass(EVERY);
     }
+    // A write may have taken effect meanwhile, and gets the same time to spread.
+    if (clock.now() > converged) await this.#converge(clock.now() + settle);
     await this.#readAll();
     this.#check();
     return { [CONVERGED]: converged - healed };

@@ -24,13 +24,16 @@ function simulated<S>(
   scenario: StoreScenario<S>,
   options: SimulateOptions = {},
 ): void {
-  testSeeds(name, 5, async (seed) => {
+  const run = async (seed: number): Promise<void> => {
     const report = await simulateStore(
       { seed, settle: 90_000, ...options },
       scenario,
     );
-    assertEquals(report.failure, null, `${report}`);
-  });
+    assert(report.failure === null, `${report}`);
+  };
+  testSeeds(name, 5, run);
+  // The simulator runs every hundredth seed twice.
+  Deno.test(`${name}, in two equal runs`, () => run(100));
 }
 
 interface Indexed {
@@ -145,7 +148,10 @@ simulated<Served>(
   {
     start({ createNode, id, parts, storage }) {
       const kv = createNode().use("kv", map<string>({ storage, replicas: 3 }));
-      if (parts.clock.now() < 1 && clients.size === 3) clients.clear();
+      if (parts.clock.now() < 1 && clients.size === 3) {
+        clients.clear();
+        moves = 0;
+      }
       connect({ id, kv });
       return { id, kv };
     },
