@@ -7,6 +7,7 @@
  * the receiver counts the difference as `missed` and answers with it, so that the sender counts it
  * as `dropped`. All numbers are totals since the nodes know each other, so a lost report does no
  * harm. A router with relays also notices missing packets. The receiver then asks for a report.
+ * Relays may lose all answers while the sender notices nothing, so the receiver repeats the last one.
  *
  * An event is an entry of a batch. Nodes also count those that they receive and do not handle.
  */
@@ -28,6 +29,8 @@ const INTERVAL = 1_000;
 const REPEATS = 3;
 /** Number of times that a node is asked for a report, with pauses that double from 1 s. */
 const ASKS = 5;
+/** Number of times that an answer is repeated over relays, with pauses that double from 1 s. */
+const ANSWERS = 5;
 /** Maximum number of nodes that get a report of their own at a time. */
 const MAX_REPORTS = 256;
 /** Maximum number of nodes with numbers. */
@@ -107,6 +110,8 @@ export class LossDetector implements Service {
   readonly #received = new Map<NodeId, Received>();
   /** The nodes that were asked for a report. */
   readonly #asked = new Map<NodeId, LostPackets>();
+  /** Cancels the next repeat of the answer to each node. */
+  readonly #answering = new Map<NodeId, () => void>();
   /** Number of events to all nodes. */
   #toAll = 0;
   #reportedToAll = 0;
@@ -132,6 +137,7 @@ export class LossDetector implements Service {
     this.#cancel = (): void => {};
     this.#closed = true;
     for (const id of this.#asked.keys()) this.#endAsking(id);
+    for (const id of this.#answering.keys()) this.#endAnswering(id);
   }
 
   // -- The sender --
@@ -177,6 +183,7 @@ export class LossDetector implements Service {
     if (sent) this.#resume(sent);
     else this.#addSent(id, 0);
     if (this.#toAll > 0) this.#cancel ??= this.#schedule();
+    this.#repeatAnswer(id);
   }
 
   unreachable(id: NodeId): void {
@@ -188,6 +195,7 @@ export class LossDetector implements Service {
   left(id: NodeId, incarnation: number, reason: LeaveReason): void {
     if (reason === "failed") return;
     this.#endAsking(id);
+    this.#endAnswering(id);
     const { isSameRun } = this.#options;
     const sent = this.#sent.get(id);
     // There may already be a link to the next run.
@@ -390,7 +398,7 @@ export class LossDetector implements Service {
     { run, toAll, toYou, incarnation }: SentMessage,
   ): void {
     const isForMe = incarnation !== 0;
-    const { incarnationOf, isSameRun, missed, answer } = this.#options;
+    const { incarnationOf, isSameRun, missed } = this.#options;
     if (isForMe && !isSameRun(incarnation, incarnationOf(this.#options.id))) {
       return;
     }
@@ -417,10 +425,30 @@ export class LossDetector implements Service {
       // These arrived before the sender knew this node.
       received.arrived += news;
     }
-    const { missing } = received;
-    if (missing > 0) {
-      answer(from, writeMissing({ run, by: this.#run, missing }));
-    }
+    this.#answer(from, received);
+    if (news > 0) this.#repeatAnswer(from);
+  }
+
+  #answer(to: NodeId, { run, missing }: Received): void {
+    if (missing === 0) return;
+    this.#options.answer(to, writeMissing({ run, by: this.#run, missing }));
+  }
+
+  #repeatAnswer(to: NodeId, repeats = 0): void {
+    this.#endAnswering(to);
+    if (this.#isDirect || this.#closed || repeats === ANSWERS) return;
+    const received = this.#received.get(to);
+    if (!received || received.run < 0 || received.missing === 0) return;
+    const cancel = this.#options.clock.after(INTERVAL * 2 ** repeats, () => {
+      this.#repeatAnswer(to, repeats + 1);
+      this.#answer(to, received);
+    });
+    this.#answering.set(to, cancel);
+  }
+
+  #endAnswering(id: NodeId): void {
+    this.#answering.get(id)?.();
+    this.#answering.delete(id);
   }
 
   /** Counts the events that another node misses. */

@@ -15,6 +15,8 @@ class Pair {
   readonly packets: number[] = [];
   /** `true` while messages between the nodes are lost. */
   isCut = false;
+  /** `true` while only the answers are lost. */
+  losesAnswers = false;
   readonly ada: LossDetector;
   bob: LossDetector;
   readonly #isDirect: boolean;
@@ -63,7 +65,7 @@ class Pair {
       isSameRun: (one, another) => one === another,
       isGuest: () => false,
       report: (_to, message) => pass(message),
-      answer: (_to, message) => pass(message),
+      answer: (_to, message) => this.losesAnswers || pass(message),
       missed: (_from, count, what) =>
         (what === "events" ? this.missed : this.packets).push(count),
     });
@@ -167,6 +169,33 @@ Deno.test("LossDetector has no timer after close(), or for packets of a node tha
       bob.lostPackets("ada", 1);
     }
     assertEquals(clock.pending, pending, end);
+  }
+});
+
+Deno.test("LossDetector repeats an answer that relays lost, for a while and on a new route", () => {
+  for (const isLong of [false, true]) {
+    const pair = new Pair(false);
+    pair.losesAnswers = true;
+    pair.send(5, 2);
+    pair.clock.tick(isLong ? 100_000 : 10_000);
+    assertEquals([pair.counts.dropped, pair.missed], [0, [2]]);
+    pair.losesAnswers = false;
+    if (isLong) pair.bob.reachable("ada");
+    pair.clock.tick(60_000);
+    assertEquals([pair.counts.dropped, pair.missed], [2, [2]]);
+    assertEquals(pair.clock.pending, 0);
+  }
+});
+
+Deno.test("LossDetector repeats no answer after close(), or to a node that has left", () => {
+  for (const end of ["close", "left"]) {
+    const pair = new Pair(false);
+    pair.send(5, 2);
+    pair.clock.tick(10_000);
+    if (end === "left") pair.bob.left("ada", 1, "left");
+    else pair.bob.close();
+    pair.bob.reachable("ada");
+    assertEquals(pair.clock.pending, 0, end);
   }
 });
 
