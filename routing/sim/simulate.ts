@@ -197,7 +197,11 @@ function runSealed<A extends TimedFault>(
 ): Measurements | Promise<Measurements> {
   if (!scenario.isAsync) return sealed(() => scenario.run(run));
   const random = seededRandom(seedFor(run.seed, "crypto"));
-  return sealedAsync(async () => await scenario.run(run), { random });
+  return sealedAsync(async () => {
+    // Outside a microtask, Deno runs pending ones whenever it loads a built-in module, so the first run would differ.
+    await Promise.resolve();
+    return await scenario.run(run);
+  }, { random });
 }
 
 /** Returns the failure of a run with its reduced script, or null if it did not fail. */

@@ -1,3 +1,4 @@
+import { createHash } from "node:crypto";
 import {
   assert,
   assertEquals,
@@ -125,4 +126,20 @@ Deno.test("simulate() fails a run that makes a second network", async () => {
     },
   }, { seeds: 1 });
   assertStringIncludes(String(failure?.error), "a run has one");
+});
+
+Deno.test("simulate() keeps the order of microtasks while the runtime loads a module", async () => {
+  const order: string[] = [];
+  await simulate({
+    name: "first hash",
+    isAsync: true,
+    script: () => [],
+    run() {
+      queueMicrotask(() => order.push("microtask"));
+      createHash("sha256").digest();
+      order.push("hash");
+      return Promise.resolve({});
+    },
+  }, { seeds: 1 });
+  assertEquals(order, ["hash", "microtask"]);
 });
