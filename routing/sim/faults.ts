@@ -101,18 +101,19 @@ export interface FaultTarget {
   ): void;
   heal(one: readonly NodeId[], other: readonly NodeId[]): void;
   healAll(): void;
+  /** Returns a function that undoes the change. */
   shape(
     change: Partial<LinkShape>,
     link?: { readonly from: NodeId; readonly to: NodeId },
-  ): Partial<LinkShape>;
+  ): () => void;
 }
 
 type ShapeFault = Extract<Fault, { do: "shape" }>;
 
-/** A `shape` fault that has yet to end, with the values that it has replaced. */
+/** A `shape` fault that has yet to end. */
 export interface ActiveShape {
   readonly fault: ShapeFault;
-  before: Partial<LinkShape>;
+  undo: () => void;
 }
 
 /** Applies a fault, and keeps the network's `shapes` up to date. Returns a function that ends it. */
@@ -165,18 +166,18 @@ function applyShape(
   shapes: ActiveShape[],
 ): () => void {
   const { link } = fault;
-  const own: ActiveShape = { fault, before: network.shape(fault.shape, link) };
+  const own: ActiveShape = { fault, undo: network.shape(fault.shape, link) };
   if (fault.for === undefined) return noop;
   shapes.push(own);
   return () => {
     const index = shapes.indexOf(own);
     shapes.splice(index, 1);
-    network.shape(own.before, link);
+    own.undo();
     // Later faults go on, and must not restore the values of this one when they end.
     for (const later of shapes.slice(index)) {
       const { shape, link: other } = later.fault;
       if (other?.from !== link?.from || other?.to !== link?.to) continue;
-      later.before = network.shape(shape, link);
+      later.undo = network.shape(shape, link);
     }
   };
 }

@@ -356,6 +356,19 @@ export class VirtualNetwork {
     this.#world.taps.push(tap);
   }
 
+  #shapeWithUndo(
+    change: Partial<LinkShape>,
+    link?: { readonly from: NodeId; readonly to: NodeId },
+  ): () => void {
+    // A link must not keep the values of all links, which may be those of another fault.
+    const own = link && this.#world.ownShapeOf(link.from, link.to);
+    const before = this.shape(change, link);
+    return () => {
+      if (link) this.#world.clearOwnShape(link.from, link.to);
+      this.shape(own ?? before, link);
+    };
+  }
+
   #apply(fault: Fault): void {
     const end = applyFault(
       {
@@ -368,7 +381,7 @@ export class VirtualNetwork {
           for (const a of one) for (const b of other) this.heal(a, b);
         },
         healAll: () => this.healAll(),
-        shape: (change, link) => this.shape(change, link),
+        shape: (change, link) => this.#shapeWithUndo(change, link),
       },
       fault,
       this.#shapes,

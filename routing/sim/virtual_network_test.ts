@@ -219,6 +219,23 @@ Deno.test("VirtualNetwork.play() ends each of several overlapping shapes at its 
   }
 });
 
+Deno.test("VirtualNetwork.play() lets a link follow all others again after its own shape", () => {
+  const { network } = pair();
+  const link = { from: "a", to: "b" };
+  network.shape({ jitter: 3 }, link);
+  network.play([
+    { at: 5, do: "shape", shape: { loss: 0.3 }, for: 20 },
+    { at: 15, do: "shape", link, shape: { latency: 70 }, for: 20 },
+    { at: 45, do: "shape", shape: { latency: 9, jitter: 1 }, for: 10 },
+  ]);
+  const steps = [[1, 0.3], [70, 0.3], [70, 0], [1, 0], [9, 0], [1, 0]];
+  for (const expected of steps) {
+    network.clock.tick(10);
+    const { latency, loss, jitter } = network.shape({}, link);
+    assertEquals([latency, loss, jitter], [...expected, 3]);
+  }
+});
+
 Deno.test("VirtualNetwork rejects options out of range", () => {
   for (
     const options of [

@@ -148,6 +148,15 @@ export class World {
     return change === undefined ? this.#shape : { ...this.#shape, ...change };
   }
 
+  /** Returns the values that were set for this link alone. */
+  ownShapeOf(from: NodeId, to: NodeId): Partial<LinkShape> {
+    return this.#changes.get(keyOf(from, to)) ?? {};
+  }
+
+  clearOwnShape(from: NodeId, to: NodeId): void {
+    this.#changes.delete(keyOf(from, to));
+  }
+
   reshape(
     change: Partial<LinkShape>,
     link?: { readonly from: NodeId; readonly to: NodeId },
