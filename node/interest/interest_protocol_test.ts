@@ -26,8 +26,8 @@ class Network {
   readonly limitHits = { subscriptions: 0 };
   /** Number of messages handed to the network. */
   sent = 0;
+  loss: number;
   readonly #random;
-  readonly #loss: number;
   /** Number of messages that a node can send at the same time; others are lost. */
   readonly #burst: number;
   #lastBurst = { from: "", at: -1, size: 0 };
@@ -37,7 +37,7 @@ class Network {
     { seed = 1, loss = 0, limit = 1_024, burst = Infinity } = {},
   ) {
     this.#random = seededRandom(seed);
-    this.#loss = loss;
+    this.loss = loss;
     this.#burst = burst;
     for (const id of ids) this.#add(id, ids, limit);
     for (const node of this.nodes.values()) {
@@ -97,7 +97,7 @@ class Network {
     if (last.from === from && last.at === at) last.size++;
     else this.#lastBurst = { from, at, size: 1 };
     if (this.#lastBurst.size > this.#burst) return;
-    if (this.#random() < this.#loss) return;
+    if (this.#random() < this.loss) return;
     this.clock.after(
       1 + 20 * this.#random(),
       () => this.nodes.get(to)?.receive(from, payload),
@@ -147,41 +147,63 @@ Deno.test("Interest reaches all nodes, and so do its changes", async () => {
   net.close();
 });
 
+/** Changes names while half of all messages are lost. After `wait`, all nodes must know them. */
+async function checkRepair(
+  seed: number,
+  wait: (net: Network) => void,
+): Promise<void> {
+  const net = new Network("abcdef", { seed, loss: 0.5 });
+  const random = seededRandom(seed);
+  const expected = new Map(
+    [..."abcdef"].map((id) => [id, new Set<string>()]),
+  );
+  for (let i = 0; i < 40; i++) {
+    const [id = "a"] = "abcdef"[Math.floor(6 * random())] ?? "a";
+    const name = `n${Math.floor(5 * random())}`;
+    const names = expected.get(id);
+    assert(names);
+    if (names.has(name)) net.node(id).remove(plain(name));
+    else net.node(id).add(plain(name));
+    if (!names.delete(name)) names.add(name);
+    await Promise.resolve();
+    net.clock.tick(100 * random());
+  }
+  wait(net);
+  for (let i = 0; i < 5; i++) {
+    const wanted = [...expected].filter(([, names]) => names.has(`n${i}`))
+      .map(([id]) => id).join("");
+    for (const id of "abcdef") {
+      assertEquals(net.handlersOf(id, `n${i}`), wanted, `seed ${seed}`);
+    }
+  }
+  const before = net.sent;
+  net.clock.tick(60_000);
+  // Every 30 s, each node sends a digest to each other node.
+  assert(net.sent - before <= 6 * 5 * 3, `${net.sent - before} messages`);
+  net.close();
+}
+
+/** By chance, each attempt to repair a list can be lost. Without loss, the next digest must repair it. */
+function outlastLoss(net: Network): void {
+  net.clock.tick(200_000);
+  net.loss = 0;
+  net.clock.tick(34_000);
+}
+
 testSeeds(
   "Interest is repaired after heavy loss, and then costs few messages",
   30,
-  async (seed) => {
-    const net = new Network("abcdef", { seed, loss: 0.5 });
-    const random = seededRandom(seed);
-    const expected = new Map(
-      [..."abcdef"].map((id) => [id, new Set<string>()]),
-    );
-    for (let i = 0; i < 40; i++) {
-      const [id = "a"] = "abcdef"[Math.floor(6 * random())] ?? "a";
-      const name = `n${Math.floor(5 * random())}`;
-      const names = expected.get(id);
-      assert(names);
-      if (names.has(name)) net.node(id).remove(plain(name));
-      else net.node(id).add(plain(name));
-      if (!names.delete(name)) names.add(name);
-      await Promise.resolve();
-      net.clock.tick(100 * random());
-    }
-    net.clock.tick(200_000);
-    for (let i = 0; i < 5; i++) {
-      const wanted = [...expected].filter(([, names]) => names.has(`n${i}`))
-        .map(([id]) => id).join("");
-      for (const id of "abcdef") {
-        assertEquals(net.handlersOf(id, `n${i}`), wanted, `seed ${seed}`);
-      }
-    }
-    const before = net.sent;
-    net.clock.tick(60_000);
-    // Every 30 s, each node sends a digest to each other node.
-    assert(net.sent - before <= 6 * 5 * 3, `${net.sent - before} messages`);
-    net.close();
-  },
+  (seed) => checkRepair(seed, outlastLoss),
 );
+
+Deno.test("Interest is repaired after all attempts of 200 s were lost", () =>
+  checkRepair(798867609, outlastLoss));
+
+Deno.test("Interest is usually repaired while heavy loss lasts", async () => {
+  for (let seed = 1; seed <= 30; seed++) {
+    await checkRepair(seed, (net) => net.clock.tick(200_000));
+  }
+});
 
 Deno.test("A node that announces too many names may handle any other", async () => {
   const net = new Network("ab", { limit: 10 });
