@@ -32,7 +32,8 @@ export interface StreamPublisher {
   get(key: string): Promise<string | null>;
   /**
    * Adds 1 to a number. Of the nodes that know each other, only one gets the result 1. Waits for
-   * members that do not answer, until they have left.
+   * members that do not answer, until they have left. Meanwhile it asks again, so results
+   * above 1 may skip numbers.
    */
   incr(key: string): Promise<number>;
 }

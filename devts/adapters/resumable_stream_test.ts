@@ -140,8 +140,8 @@ Deno.test("a stream that begins again under the id of a finished one can be resu
   }
 });
 
-/** Lets simulated nodes count at the same time. Resolves to their results for each key. */
-async function counts(seed: number): Promise<number[][]> {
+/** Lets simulated nodes count at the same time. Checks their results for each key. */
+async function checkCounts(seed: number): Promise<void> {
   const network = new VirtualNetwork({ seed, latency: 20, loss: 0.1 });
   const random = seededRandom(seed);
   const publishers = new Map<Node, StreamPublisher>();
@@ -169,20 +169,24 @@ async function counts(seed: number): Promise<number[][]> {
       });
     }
   }
-  await clock.passUntil(() => results.every(({ length }) => length === 8));
-  return results;
+  const time = await clock.passUntil(() =>
+    results.every(({ length }) => length === 8)
+  );
+  for (const result of results) {
+    assertEquals([Math.min(...result), new Set(result).size], [1, 8]);
+    // After 5 s a question is repeated, and may count twice.
+    if (time < 5_000) assertEquals(Math.max(...result), 8);
+  }
 }
 
 testSeeds(
   "incr() returns 1 on one node, if all call it at the same time",
   5,
-  async (seed) => {
-    for (const result of await counts(seed)) {
-      const sorted = result.toSorted((a, b) => a - b);
-      assertEquals(sorted, [1, 2, 3, 4, 5, 6, 7, 8]);
-    }
-  },
+  checkCounts,
 );
+
+Deno.test("incr() returns 1 on one node, if a link stalls until questions are repeated", () =>
+  checkCounts(798867585));
 
 Deno.test("one node produces a stream that all ask for at the same time", async () => {
   const all = await servers(memory(), "c", "a", "e", "b", "d");
