@@ -91,25 +91,41 @@ Deno.test("parseUrl() refuses other strings with the cause, and without their pa
   }
 });
 
-testSeeds("parseUrl() finds any password, encoded or not", 1, (seed) => {
-  const password = fc.string({
-    unit: fc.constantFrom(..."ab1@:/?#=&[]+ "),
-    minLength: 1,
-  });
-  fc.assert(
-    fc.property(password, fc.boolean(), (password, isEncoded) => {
-      const typed = isEncoded ? encodeURIComponent(password) : password;
-      const target = parseUrl(
-        `postgres://app:${typed}@db.example:6543/shop?sslmode=require`,
-      );
-      assertEquals([target.password, titleOf(target)], [
-        password,
-        "PostgreSQL at db.example:6543/shop",
-      ]);
-    }),
-    { seed, numRuns: 3_000 },
-  );
+/** Matches a password that completes a URL with a path and a named parameter, whose value may contain an `@`. */
+const AMBIGUOUS = /(^\d*|@[^/?#]*)\/[^?#]*\?([^=@#]*&)?[a-z]\w{2,}=/;
+
+Deno.test("parseUrl() needs a password encoded if it reads as a port, a path and a parameter", () => {
+  const password = "1/b?aaa=a";
+  const read = (typed: string): Target =>
+    parseUrl(`postgres://app:${typed}@db.example/shop`);
+  assertEquals(titleOf(read(password)), "PostgreSQL at app:1/b");
+  assertEquals(read(encodeURIComponent(password)).password, password);
 });
+
+testSeeds(
+  "parseUrl() finds any password that is encoded or unambiguous",
+  1,
+  (seed) => {
+    const password = fc.string({
+      unit: fc.constantFrom(..."ab1@:/?#=&[]+ "),
+      minLength: 1,
+    });
+    fc.assert(
+      fc.property(password, fc.boolean(), (password, isEncoded) => {
+        fc.pre(isEncoded || !AMBIGUOUS.test(password));
+        const typed = isEncoded ? encodeURIComponent(password) : password;
+        const target = parseUrl(
+          `postgres://app:${typed}@db.example:6543/shop?sslmode=require`,
+        );
+        assertEquals([target.password, titleOf(target)], [
+          password,
+          "PostgreSQL at db.example:6543/shop",
+        ]);
+      }),
+      { seed, numRuns: 3_000 },
+    );
+  },
+);
 
 testSeeds(
   "the value of a parameter never changes the host or the mode",
