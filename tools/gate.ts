@@ -15,7 +15,7 @@ export const KINDS: Readonly<Record<string, Kind>> = {
   "kills, pauses and deploys of real servers": {
     files:
       /^tests\/(?:\w+_chaos|coordination|exits|graceful_deploys|ledger|objects|processes|shop|workflows_orders)_test/,
-    gate: ["ledger_chaos", "objects"],
+    gate: ["ledger_chaos"],
   },
   "network namespaces": {
     files: /^tests\/(?:deployment|isolated_tiers|networks)_test/,
@@ -24,7 +24,6 @@ export const KINDS: Readonly<Record<string, Kind>> = {
   "two releases in a cluster": {
     files: /^tests\/\w*upgrade_test/,
     gate: [
-      "effects_upgrade",
       "features_upgrade",
       "objects_upgrade",
       "postgres_upgrade",
@@ -34,6 +33,7 @@ export const KINDS: Readonly<Record<string, Kind>> = {
   "examples": {
     files: /^examples\/tests\//,
     gate: [
+      "arguments",
       "browser",
       "demo",
       "index",
@@ -69,8 +69,12 @@ export const LONG: readonly string[] = [
   "transport/quic_test.ts",
   // Further programs around features that the gate tests directly.
   "devts/cli/cluster_commands_test.ts",
+  "devts/cli/pipes_test.ts",
   "devts/cli/through_database_test.ts",
   "devts/postgres/libpq_test.ts",
+  "devts/postgres/relay/conformance_test.ts",
+  "devts/rate_limit/stored/restarts_test.ts",
+  "node/objects/tests/stand_ins_test.ts",
   "tests/definitions_compiler_test.ts",
   "tests/gateway_proxies_test.ts",
   "tests/ledger_example_test.ts",

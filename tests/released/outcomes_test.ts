@@ -55,7 +55,12 @@ Deno.test("runTests() rejects if no test can start", async () => {
 
 Deno.test("an exception covers only its own failure, and only while it is needed", () => {
   const test = { file: "a_test.ts", test: "a" };
-  const exception = { ...test, error: "is 2", corrected: "1 + 1 was 3" };
+  const exception = {
+    ...test,
+    error: "is 2",
+    corrected: "1 + 1 was 3",
+    tried: "a sum",
+  };
   const problems = (state: Outcome["state"], error = "") =>
     problemsOf([test.file], [{ ...test, state, error }], [exception]);
   const needless =
