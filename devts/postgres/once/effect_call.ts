@@ -171,7 +171,7 @@ export class EffectCall {
       };
       try {
         const result = await this.#transact(one);
-        // After a failed statement, `commit` rolls back without an error. This one only counts if the receipts are missing.
+        // After a failed statement, `commit` rolls back silently. `#failed` drops this error if it finds the receipts.
         if ((one.begun?.gate.admitted ?? 0) > (one.checked ?? Infinity)) {
           throw new Error(
             "Cannot commit once(): a wrapper of its transaction has rolled back, or caught an error of SQL",
