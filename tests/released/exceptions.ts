@@ -35,6 +35,13 @@ export type Exception =
 
 /** All exceptions. */
 export const EXCEPTIONS: readonly Exception[] = [
+  {
+    file: "devts/jobs/jobs_test.ts",
+    test:
+      "instanceof accepts the errors of another copy of the module, but not those of a base class",
+    error: "jobs_test.ts:554:",
+    internal: "It loads a second copy of two internal modules by their paths.",
+  },
   ...["0.3.0", "0.5.0"].map((release) => ({
     file: "node/objects/peers/old_nodes_test.ts",
     test:
