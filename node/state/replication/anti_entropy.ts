@@ -161,14 +161,14 @@ export class AntiEntropy {
     }
   }
 
-  /** Returns true if this node has no writes of others, and no other node has any of its own. */
+  /** Returns true if this node has nothing that others may have deleted and forgotten. A stream would not remove that. */
   #isEmpty(): boolean {
     if (this.#hasSynced) return false;
     const { replicas, self } = this.#store;
     for (const [id, seq] of replicas.versionVector()) {
       if (id !== self.id && seq > 0) return false;
     }
-    return true;
+    return !this.#store.hasOldWrites();
   }
 
   /** Merges a page. Returns the number of entries that changed. */

@@ -182,6 +182,19 @@ export class Store {
     return this.replicas.self;
   }
 
+  /** Returns true if an entry of this run is so old that others may have deleted it, and collected its tombstone. */
+  hasOldWrites(): boolean {
+    const { entries, self, self: { log } } = this;
+    // The other half is for the difference of the clocks, and for the transfer.
+    const limit = this.#options.wallClock() - entries.tombstoneAge / 2;
+    for (let i = log.after(0); i < log.length; i++) {
+      const slot = log.slot(i);
+      if (!entries.isLast(self, log.number(i), slot)) continue;
+      if (entries.timeAt(slot) < limit) return true;
+    }
+    return false;
+  }
+
   /** Drops everything that was read of a storage that turned out to be damaged. */
   reset(): void {
     const { entries } = this;

@@ -239,8 +239,6 @@ testSeeds(
         fc.array(step, { minLength: 10, maxLength: 60 }),
         async (steps) => {
           const stores = new Stores();
-          // A node fetches from the others before it sends writes to them.
-          await stores.fetch("a", "b", Infinity);
           for (const { do: what, one, other, many } of steps) {
             if (what === "write" || what === "delete") {
               for (let i = 0; i < 20; i++) {
@@ -283,4 +281,17 @@ Deno.test("AntiEntropy brings no deleted key back through a node that never got 
     assert(!stores.store("b").entries.live.has("a 0"));
     await stores.assertSame();
   }
+});
+
+Deno.test("AntiEntropy brings no deleted key back through its writer, which was cut off before its first transfer", async () => {
+  const stores = new Stores();
+  stores.write("c", "c 0", 0);
+  stores.send("c", ["a"]);
+  stores.write("c", "c 1", 1);
+  stores.remove("a", "c 0");
+  stores.collect("a");
+  await stores.fetch("c", "a", Infinity);
+  const { live } = stores.store("c").entries;
+  assertEquals([live.has("c 0"), live.has("c 1")], [false, true]);
+  await stores.assertSame();
 });
