@@ -72,6 +72,13 @@ const isShort = (value = ""): boolean => Number(value.match(/\d+$/)) % 2 === 1;
 const versions = new Map<string, string>();
 let calls = 0;
 
+/** Returns a hash that differs on all nodes until the short entries are gone. A node that got one late keeps it longer. */
+function hashAfterExpiry(kv: ReplicatedMap<string>): string {
+  const hasShort = [...kv.entries()].some(([, value]) => isShort(value)) ||
+    [...kv.keys()].length < kv.size;
+  return hasShort ? `${calls++}` : kv.hash();
+}
+
 simulated<ReplicatedMap<string>>(
   "map() loses no entry to the expiry of an older one",
   {
@@ -88,12 +95,7 @@ simulated<ReplicatedMap<string>>(
         ttl: isShort(value) ? 1_000 : 3_600_000,
       }),
     read: (kv, key) => kv.get(key),
-    hash(kv) {
-      // Differs on all nodes until the short ones have expired.
-      const hasShort = [...kv.entries()].some(([, value]) => isShort(value)) ||
-        [...kv.keys()].length < kv.size;
-      return hasShort ? `${calls++}` : kv.hash();
-    },
+    hash: hashAfterExpiry,
     check(history) {
       const last = new Map<string, string>();
       for (const { key, value = "" } of history) {
@@ -165,7 +167,7 @@ simulated<Served>(
     hash({ id, kv }) {
       const entries = [...kv.entries()].sort();
       const copied = [...clients.get(id)?.entries ?? []].sort();
-      return `${copied}` === `${entries}` ? kv.hash() : `${calls++}`;
+      return `${copied}` === `${entries}` ? hashAfterExpiry(kv) : `${calls++}`;
     },
     check(_history, stores) {
       for (const [id, { kv }] of stores) {
