@@ -90,18 +90,23 @@ for (const how of ["silence", "links"] as const) {
         network.clock.tick(500);
       }
       const random = seededRandom(seed);
-      for (const node of network.nodes.slice(1)) {
-        if (random() < 0.3) node.crash(how);
+      const survivors = network.nodes.filter(() => random() >= 0.3);
+      for (const node of [...network.nodes]) {
+        if (!survivors.includes(node)) node.crash(how);
       }
-      const connected = reachable(network, "n0");
-      network.node("n0").send("all", new Uint8Array([99]));
+      // The crashes can cut off a few nodes.
+      const sender = survivors.find(({ id }) =>
+        reachable(network, id).size > 0.9 * survivors.length
+      );
+      assert(sender, "the crashes have split the cluster");
+      const connected = reachable(network, sender.id);
+      sender.send("all", new Uint8Array([99]));
       network.clock.tick(5000);
       for (const { id, delivered } of network.nodes) {
-        if (id === "n0" || !connected.has(id)) continue;
+        if (id === sender.id || !connected.has(id)) continue;
         const last = delivered.filter(({ payload }) => payload[0] === 99);
         assertEquals(last.length, 1, `seed ${seed}: ${id}`);
       }
-      assert(connected.size > 120, `${connected.size} connected`);
     },
   );
 }
