@@ -3,10 +3,8 @@ import type { Scope } from "@devts/node";
 import { commitOfCaller } from "@devts/node/objects/internal";
 import {
   optionsError,
-  propertiesOf,
   quoted,
   reasonOf,
-  warnOfIgnored,
   warnOfUnknown,
 } from "@devts/node/internal";
 import { ObjectError, TimeoutError } from "@devts/node/objects";
@@ -25,12 +23,14 @@ import {
   checkCount,
   checkNumber,
   checkText,
+  looseOptions,
 } from "../../work/attempts/checks.ts";
 import {
   checkJob,
   FILTERS,
   LIST_OPTIONS,
   refuseTransaction,
+  RETRY_ALL_OPTIONS,
   SCHEDULE_OPTIONS,
   UPDATE_FIELDS,
 } from "../options.ts";
@@ -288,9 +288,11 @@ export class QueueControl<T, R> {
   retryAll(...options: unknown[]): Promise<number> {
     const what = `Cannot retry the failed jobs of "${this.name}": `;
     return this.#run(what, options, async () => {
-      const given = propertiesOf(options[0]);
-      const { includeHandled = false } = given;
-      warnOfIgnored(this.#scope.logger, given, { includeHandled: true });
+      const { includeHandled = false } = looseOptions(
+        this.#scope.logger,
+        options[0],
+        RETRY_ALL_OPTIONS,
+      );
       checkChoice(`${what}includeHandled`, includeHandled, [true, false]);
       const method = includeHandled ? "retryWithHandled" : "retrySome";
       return await this.#changeAll(

@@ -1,5 +1,11 @@
 /** Checks the arguments of jobs, topics and workflows. In each function, `what` starts the message of an error. */
-import { propertiesOf, quoted } from "@devts/node/internal";
+import type { Logger } from "@devts/node";
+import {
+  type Properties,
+  propertiesOf,
+  quoted,
+  warnOfIgnored,
+} from "@devts/node/internal";
 import { transactionOf } from "../../postgres/transactions.ts";
 
 /** Maximum length of an id, a key or a name, in characters. */
@@ -32,6 +38,18 @@ export function checkChoice<T>(
   throw new TypeError(
     `${what} is one of ${choices.join(", ")}, not ${shown(value)}`,
   );
+}
+
+/** Returns the options of a method that programs also pass as a callback, and warns of those without an effect. */
+export function looseOptions(
+  logger: Logger,
+  given: unknown,
+  names: Readonly<Record<string, unknown>>,
+): Properties {
+  const options = propertiesOf(given);
+  // A boolean was meant as an option. A number is the index from `map`.
+  warnOfIgnored(logger, typeof given === "boolean" ? given : options, names);
+  return options;
 }
 
 /** @throws {TypeError} If a value is no string, or too long. */

@@ -5,7 +5,6 @@ import {
   type NewOutboxRow,
   propertiesOf,
   quoted,
-  warnOfIgnored,
   warnOfUnknown,
 } from "@devts/node/internal";
 import {
@@ -28,6 +27,7 @@ import {
   checkChoice,
   checkText,
   hasTransaction,
+  looseOptions,
 } from "../../work/attempts/checks.ts";
 import type { OutboxPump } from "../../work/outbox/pump.ts";
 import { transactionOf } from "../../postgres/transactions.ts";
@@ -335,9 +335,8 @@ export class WorkflowClient<I, R> implements Workflow<I, R>, RunSearch {
   retry(id: string, ...options: unknown[]): Promise<boolean> {
     const { scope, timeout } = this.#context;
     return this.#call("retry", id, options, async (runner, what) => {
-      const given = propertiesOf(options[0]);
-      const { restart = internalsOf(scope).node.defaults.restart } = given;
-      warnOfIgnored(scope.logger, given, RETRY_OPTIONS);
+      const { restart = internalsOf(scope).node.defaults.restart } =
+        looseOptions(scope.logger, options[0], RETRY_OPTIONS);
       checkChoice(`${what}restart`, restart, [true, false]);
       const found = !restart &&
         await new WorkflowCommands(scope).findRestart(this.name, id, timeout);

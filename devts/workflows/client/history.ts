@@ -53,10 +53,11 @@ async function readRows(
 /** Returns `null` if there is no run. */
 export async function readRetryPlan(
   runner: Remote<Runner>,
-  { confirmsRestarts, cancelLasts }: RuleSet,
+  own: RuleSet,
 ): Promise<RetryPlan | null> {
   const read = await readRows(runner);
   if (!read) return null;
+  const { summary: { state }, cancelLasts = own.cancelLasts } = read.first;
   const children = [...read.rows].flatMap(([name, row]) => {
     if (!name.startsWith(STEP)) return [];
     // The name of a row tells its type.
@@ -67,7 +68,7 @@ export async function readRetryPlan(
       ? [childOf(child)]
       : [];
   });
-  return { state: read.first.summary.state, children, confirmsRestarts };
+  return { state, children, confirmsRestarts: own.confirmsRestarts };
 }
 
 /** Returns a run, or `null`. */

@@ -1,10 +1,12 @@
 /** With `restart: false`, `retry` lets no child run repeat its work. */
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { createNode, type Node } from "@devts/devts";
+import { jobs } from "@devts/devts/jobs";
 import { memoryStorage } from "@devts/devts/storage";
 import { memory } from "@devts/devts/transport/memory";
 import { eventually } from "../../../node/tests/_support.ts";
 import { ChildRestartError, type Workflow, workflow } from "../mod.ts";
+import { SAFE } from "../rule_sets.ts";
 import { Lab } from "./_lab.ts";
 
 const KEEP = { restart: false };
@@ -74,6 +76,31 @@ Deno.test("it refuses for a child that a cancel has stopped before the run faile
     () => flow.retry(id, KEEP),
     ChildRestartError,
     "was cancelled",
+  );
+  // The run keeps its rules if a definition takes it over.
+  lab.ruleSet = SAFE;
+  const defined = await lab.deploy(() => {});
+  await assertRejects(
+    () => defined.retry(id, KEEP),
+    ChildRestartError,
+    "was cancelled",
+  );
+});
+
+Deno.test("retry and retryAll warn once of a boolean in place of their options, and accept an index", async () => {
+  await using lab = new Lab();
+  const flow = await lab.deploy(() => {});
+  const queue = lab.use("mails", jobs());
+  for (const given of [0, true, true]) {
+    assertEquals(await Reflect.apply(flow.retry, flow, ["1", given]), false);
+    assertEquals(await Reflect.apply(queue.retryAll, queue, [given]), 0);
+  }
+  assertEquals(
+    lab.log.of("warn").join("\n").match(/\S+ has no effect: [\w ]*\w/g),
+    [
+      "true has no effect: pass an object with restart",
+      "true has no effect: pass an object with includeHandled",
+    ],
   );
 });
 
