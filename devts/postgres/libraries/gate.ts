@@ -29,10 +29,14 @@ export class Gate {
   isWrapper: (() => boolean) | null = null;
   #onRollback: Set<() => void> | null = null;
 
+  /** `true` if it admits no statement of the function any more. */
+  get isClosed(): boolean {
+    return this.outcome !== null || this.isFull;
+  }
+
   /** Returns true if a statement may be sent now. */
   admit(): boolean {
-    const isClosed = this.outcome !== null || this.isFull;
-    if (isClosed && !this.isWrapper?.()) return false;
+    if (this.isClosed && !this.isWrapper?.()) return false;
     this.admitted++;
     return true;
   }

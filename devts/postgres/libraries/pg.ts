@@ -186,8 +186,9 @@ export class HeldConnection {
     const callback = args.at(-1);
     const config = propertiesOf(args[0]);
     // An ORM ends its transaction through this stand-in, too.
-    const ending = /^(commit|rollback);?$/i.exec(String(config.text ?? args[0]))
-      ?.[1]?.toLowerCase();
+    const ending = gate.isClosed &&
+      /^(commit|rollback);?$/i.exec(String(config.text ?? args[0]))
+        ?.[1]?.toLowerCase();
     if (!(ending && gate.outcome) && gate.admit()) {
       if (typeof callback === "function") {
         // Knex and Sequelize get their errors this way.
