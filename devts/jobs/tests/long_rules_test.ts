@@ -3,14 +3,12 @@ import { assert, assertEquals, assertRejects } from "@std/assert";
 import type { Scope } from "@devts/node";
 import { KeyedObject } from "@devts/node/objects";
 import { singleObject } from "@devts/node/objects/factories/internal";
-import {
-  mutantTest,
-  type Mutation,
-} from "../../../node/coordination/tests/_mutant.ts";
-import { jobsWith } from "../jobs.ts";
+import type { Mutation } from "../../../node/coordination/tests/_mutant.ts";
+import type { jobsWith } from "../jobs.ts";
 import type { Sizes } from "../owner/sizes.ts";
 import type { AddOptions, Jobs, JobsOptions } from "../types.ts";
 import { DatabaseCluster, TINY } from "./_database_cluster.ts";
+import { testRule } from "./_faults.ts";
 
 const HOUR = 3_600_000;
 const BACKLOG = 2_000;
@@ -500,16 +498,5 @@ const RULES: Readonly<
 };
 
 for (const [name, [check, fault]] of Object.entries(RULES)) {
-  Deno.test(name, () => check((...args) => start(jobsWith, ...args)));
-  const folder = "../../../devts/jobs/";
-  Deno.test(mutantTest(
-    `the test finds a broken rule: ${name}`,
-    { ...fault, folder },
-    ["jobs.ts"],
-    async (mutant) => {
-      // The same module, with one change.
-      const create = mutant.jobsWith as typeof jobsWith;
-      await assertRejects(() => check((...args) => start(create, ...args)));
-    },
-  ));
+  testRule(name, (create) => check((...args) => start(create, ...args)), fault);
 }

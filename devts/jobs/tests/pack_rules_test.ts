@@ -3,10 +3,7 @@ import { assert, assertEquals, assertRejects } from "@std/assert";
 import type { Scope } from "@devts/node";
 import { KeyedObject, type Remote } from "@devts/node/objects";
 import { singleObject } from "@devts/node/objects/factories/internal";
-import {
-  mutantTest,
-  type Mutation,
-} from "../../../node/coordination/tests/_mutant.ts";
+import type { Mutation } from "../../../node/coordination/tests/_mutant.ts";
 import { jobsWith } from "../jobs.ts";
 import type { NewJob, Task } from "../messages.ts";
 import { Packs } from "../owner/packs/packs.ts";
@@ -14,6 +11,7 @@ import { SIZES, type Sizes } from "../owner/sizes.ts";
 import { JOB, PACK } from "../rows.ts";
 import type { JobFilter, Jobs } from "../types.ts";
 import { DatabaseCluster, TINY } from "./_database_cluster.ts";
+import { testRule } from "./_faults.ts";
 
 const LONG: Sizes = {
   ...TINY,
@@ -263,18 +261,7 @@ const RULES: Readonly<
 };
 
 for (const [name, [check, fault]] of Object.entries(RULES)) {
-  Deno.test(name, () => check((...args) => start(jobsWith, ...args)));
-  const folder = "../../../devts/jobs/";
-  Deno.test(mutantTest(
-    `the test finds a broken rule: ${name}`,
-    { ...fault, folder },
-    ["jobs.ts"],
-    async (mutant) => {
-      // The same module, with one change.
-      const create = mutant.jobsWith as typeof jobsWith;
-      await assertRejects(() => check((...args) => start(create, ...args)));
-    },
-  ));
+  testRule(name, (create) => check((...args) => start(create, ...args)), fault);
 }
 
 Deno.test("plain jobs get no pack if other jobs divide them into too many runs", async () => {
