@@ -106,7 +106,12 @@ function report(
   if (failures.length > 0) {
     console.log(`\nRepeat the failures:\n${failures.join("\n")}`);
   }
-  const isOk = passed > 0 && failures.length === 0;
+  const lacksTests = Boolean(Deno.env.get("CI")) &&
+    results.values().some((one) => one.passed + one.failures.length === 0);
+  if (lacksTests) {
+    console.log("\nThe search fails, since CI must be able to run every file.");
+  }
+  const isOk = passed > 0 && failures.length === 0 && !lacksTests;
   console.log(
     `\n${
       isOk ? "ok" : "FAILED"

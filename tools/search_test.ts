@@ -16,13 +16,18 @@ class Project implements AsyncDisposable {
       test: `deno run -A ${import.meta.resolve("./test.ts")}`,
       search: `deno run -A ${import.meta.resolve("./search.ts")}`,
     };
-    const head = `import { testSeeds } from "${ROOT}tests/harness/seeds.ts";`;
     Deno.writeTextFileSync(
       `${this.#folder}/deno.json`,
       JSON.stringify({ tasks }),
     );
+    this.add("a_test.ts", ...lines);
+  }
+
+  add(file: string, ...lines: readonly string[]): void {
+    const head =
+      `import { testSeedLoop, testSeeds } from "${ROOT}tests/harness/seeds.ts";`;
     Deno.writeTextFileSync(
-      `${this.#folder}/a_test.ts`,
+      `${this.#folder}/${file}`,
       [head, ...lines].join("\n"),
     );
   }
@@ -92,6 +97,20 @@ Deno.test("the search fails for a file that does not load, and for wrong argumen
     const { code, text } = await project.run(`deno task search ${args}`);
     assertStringIncludes(text, error);
     assertEquals(code, 1);
+  }
+});
+
+Deno.test("in CI, the search fails if the tests of a file are skipped", async () => {
+  await using project = new Project(
+    `testSeedLoop("a", 1, () => {}, { ignore: true });`,
+  );
+  project.add("b_test.ts", `testSeedLoop("b", 1, ([seed]) => {});`);
+  for (const [ci, expected] of [["", 0], ["true", 1]]) {
+    const { code, text } = await project.run(
+      `CI=${ci} deno task search --minutes=9`,
+    );
+    assertStringIncludes(text, "a_test.ts got none: its tests were skipped");
+    assertEquals(code, expected);
   }
 });
 
