@@ -11,8 +11,8 @@ const PROGRAM = new URL("./harness/dashboard_program.ts", import.meta.url);
 const root = await sharedCheckoutOf(PREVIOUS);
 
 class Server extends CommandProcess {
-  constructor() {
-    const config = `${root?.pathname}deno.json`;
+  constructor(checkout = root) {
+    const config = `${checkout?.pathname}deno.json`;
     super([Deno.execPath(), "run", "-A", "--config", config, PROGRAM.pathname]);
   }
 
@@ -91,4 +91,22 @@ Deno.test({
     assertEquals(rows, [["stage", '"placed"']]);
     assert(details);
   });
+});
+
+Deno.test({
+  name:
+    "with redact, it refuses a run on a server of 0.6.0, whose Maps it cannot redact",
+  ignore: root === null,
+}, async () => {
+  await using server = new Server(await sharedCheckoutOf("0.6.0"));
+  await using node = createNode({ cluster: "shop", logLevel: "none" });
+  await node.join(await server.address());
+  const credential = "0123456789abcdef";
+  const response = await inspect(node, { credential, redact: () => "***" })(
+    new Request("http://localhost/ui.run?name=checkout&id=o1", {
+      headers: { authorization: `Bearer ${credential}` },
+    }),
+  );
+  assertMatch(await response.text(), /older than devts 0.7.0/);
+  assertEquals(response.status, 503);
 });
