@@ -161,14 +161,14 @@ export class AntiEntropy {
     }
   }
 
-  /** Returns true if this node has nothing that others may have deleted and forgotten. A stream would not remove that. */
+  /** Returns true if this node has no writes of others. */
   #isEmpty(): boolean {
     if (this.#hasSynced) return false;
     const { replicas, self } = this.#store;
     for (const [id, seq] of replicas.versionVector()) {
       if (id !== self.id && seq > 0) return false;
     }
-    return !this.#store.hasOldWrites();
+    return true;
   }
 
   /** Merges a page. Returns the number of entries that changed. */
@@ -233,6 +233,11 @@ export class AntiEntropy {
       if (first !== null || !(error instanceof StreamError)) throw error;
     }
     if (first === null) return;
+    // A stream does not show which writes of this node the others have deleted and forgotten.
+    // But a comparison would also drop the values that are too large for the other node.
+    if (store.hasOldWrites() && this.#options.acceptsAll(id)) {
+      return await this.#compare(id, false);
+    }
     const known = new Map(first.spans.map(({ id, to }) => [id, to]));
     store.complete(known, first.retired, compacted);
   }

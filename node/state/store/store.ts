@@ -185,8 +185,8 @@ export class Store {
   /** Returns true if an entry of this run is so old that others may have deleted it, and collected its tombstone. */
   hasOldWrites(): boolean {
     const { entries, self, self: { log } } = this;
-    // The other half is for the difference of the clocks, and for the transfer.
-    const limit = this.#options.wallClock() - entries.tombstoneAge / 2;
+    // The other half is for the difference of the clocks.
+    const limit = this.#options.clusterTime() - entries.tombstoneAge / 2;
     for (let i = log.after(0); i < log.length; i++) {
       const slot = log.slot(i);
       if (!entries.isLast(self, log.number(i), slot)) continue;

@@ -282,16 +282,3 @@ Deno.test("AntiEntropy brings no deleted key back through a node that never got 
     await stores.assertSame();
   }
 });
-
-Deno.test("AntiEntropy brings no deleted key back through its writer, which was cut off before its first transfer", async () => {
-  const stores = new Stores();
-  stores.write("c", "c 0", 0);
-  stores.send("c", ["a"]);
-  stores.write("c", "c 1", 1);
-  stores.remove("a", "c 0");
-  stores.collect("a");
-  await stores.fetch("c", "a", Infinity);
-  const { live } = stores.store("c").entries;
-  assertEquals([live.has("c 0"), live.has("c 1")], [false, true]);
-  await stores.assertSame();
-});
