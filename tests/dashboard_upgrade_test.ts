@@ -9,6 +9,7 @@ import { PREVIOUS, sharedCheckoutOf } from "./harness/released.ts";
 
 const PROGRAM = new URL("./harness/dashboard_program.ts", import.meta.url);
 const root = await sharedCheckoutOf(PREVIOUS);
+const older = await sharedCheckoutOf("0.6.0");
 
 class Server extends CommandProcess {
   constructor(checkout = root) {
@@ -96,9 +97,9 @@ Deno.test({
 Deno.test({
   name:
     "with redact, it refuses a run on a server of 0.6.0, whose Maps it cannot redact",
-  ignore: root === null,
+  ignore: older === null,
 }, async () => {
-  await using server = new Server(await sharedCheckoutOf("0.6.0"));
+  await using server = new Server(older);
   await using node = createNode({ cluster: "shop", logLevel: "none" });
   await node.join(await server.address());
   const credential = "0123456789abcdef";
