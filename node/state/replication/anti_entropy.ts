@@ -172,8 +172,19 @@ export class AntiEntropy {
   }
 
   /** Merges a page. Returns the number of entries that changed. */
-  #merge({ bytes, reader, head }: Page, ahead?: number): number {
-    const changes = this.#store.takePage(bytes, reader, head, false, ahead);
+  #merge(
+    { bytes, reader, head }: Page,
+    ahead?: number,
+    unseen?: Set<string>,
+  ): number {
+    const changes = this.#store.takePage(
+      bytes,
+      reader,
+      head,
+      false,
+      ahead,
+      unseen,
+    );
     if (changes > 0) this.#options.changed();
     return changes;
   }
@@ -216,6 +227,7 @@ export class AntiEntropy {
   /** Fetches all entries. If the node sends none, as versions up to 0.2, pulls bring them. */
   async #fetchAll(id: string): Promise<void> {
     const store = this.#store;
+    const old = store.oldWrites();
     let first: Head | null = null;
     const compacted = new Map<string, number>();
     // A page that has waited for room in the stream seems to come from a clock that is behind.
@@ -227,17 +239,13 @@ export class AntiEntropy {
           compacted.set(id, Math.max(from, compacted.get(id) ?? 0));
         }
         ahead = Math.min(ahead, store.aheadOf(page.head));
-        this.#merge(page, ahead);
+        this.#merge(page, ahead, old.unseen);
       }
     } catch (error) {
       if (first !== null || !(error instanceof StreamError)) throw error;
     }
     if (first === null) return;
-    // A stream does not show which writes of this node the others have deleted and forgotten.
-    // But a comparison would also drop the values that are too large for the other node.
-    if (store.hasOldWrites() && this.#options.acceptsAll(id)) {
-      return await this.#compare(id, false);
-    }
+    if (old.dropDeleted(first) > 0) this.#options.changed();
     const known = new Map(first.spans.map(({ id, to }) => [id, to]));
     store.complete(known, first.retired, compacted);
   }

@@ -25,6 +25,7 @@ import { emptyWrite, Entries, type Write } from "./entries.ts";
 import type { ExpiryClock } from "./expiry_clock.ts";
 import { HybridClock, MAX_DRIFT, WARN_DRIFT } from "../hlc.ts";
 import { KnownWrites } from "./known_writes.ts";
+import { OldWrites } from "./old_writes.ts";
 import {
   ACK,
   EXPIRING,
@@ -182,19 +183,6 @@ export class Store {
     return this.replicas.self;
   }
 
-  /** Returns true if an entry of this run is so old that others may have deleted it, and collected its tombstone. */
-  hasOldWrites(): boolean {
-    const { entries, self, self: { log } } = this;
-    // The other half is for the difference of the clocks.
-    const limit = this.#options.clusterTime() - entries.tombstoneAge / 2;
-    for (let i = log.after(0); i < log.length; i++) {
-      const slot = log.slot(i);
-      if (!entries.isLast(self, log.number(i), slot)) continue;
-      if (entries.timeAt(slot) < limit) return true;
-    }
-    return false;
-  }
-
   /** Drops everything that was read of a storage that turned out to be damaged. */
   reset(): void {
     const { entries } = this;
@@ -285,6 +273,7 @@ export class Store {
     head: Head,
     ahead: number,
     repairs = false,
+    unseen?: Set<string>,
   ): number {
     const received = this.#received;
     try {
@@ -292,6 +281,9 @@ export class Store {
       const { replicas } = this;
       const origins = head.spans.map(({ id }) => replicas.intern(id));
       this.#check(received, origins);
+      for (let i = 0; unseen?.size && i < received.count; i++) {
+        unseen.delete(received.keys[i] ?? "");
+      }
       return this.#mergeAll(received, origins, ahead, repairs);
     } finally {
       received.clear();
@@ -388,12 +380,18 @@ export class Store {
     return this.askPull(new Map(), false);
   }
 
+  /** Returns the writes of this node that a stream must confirm. */
+  oldWrites(): OldWrites {
+    return new OldWrites(this.entries, this.#options.clusterTime());
+  }
+
   /**
    * Merges a page of a transfer; returns how many entries changed.
    *
    * @param repairs If true, it also merges writes that were here before. They are missing
    * although nobody deleted them.
    * @param ahead Time by which this node is ahead of the sender, in ms.
+   * @param unseen A set from which it removes the keys of the page.
    * @throws {SyntaxError} If it is malformed; then nothing of it is merged.
    * @throws {DriftError} If it has a timestamp too far in the future; nothing is merged, either.
    */
@@ -403,8 +401,9 @@ export class Store {
     head: Head,
     repairs = false,
     ahead: number = this.aheadOf(head),
+    unseen?: Set<string>,
   ): number {
-    const changes = this.#merge(bytes, reader, head, ahead, repairs);
+    const changes = this.#merge(bytes, reader, head, ahead, repairs, unseen);
     this.counters.pages++;
     this.counters.pageBytes += bytes.length;
     return changes;

@@ -19,18 +19,24 @@ Deno.test("map() brings no deleted key back through a node that was cut off as i
   await passFor(clock, a.listen("memory://a"));
   await passFor(clock, b.join("memory://a"));
   second.set("tea", 1);
+  second.set("milk", 1);
   await pass(clock, 5);
   world.cut("b");
   await passUntil(clock, () => first.has("tea"));
   second.set("coffee", 2);
   first.delete("tea");
   await pass(clock, FORGOTTEN);
+  const removed: string[] = [];
+  second.watch(({ key, value }) => {
+    if (value === undefined) removed.push(key);
+  });
   world.mend("b");
   await passFor(clock, b.join("memory://a"));
   await pass(clock, 2 * MINUTE);
-  assertEquals([[...first.keys()], [...second.keys()]], [["coffee"], [
-    "coffee",
-  ]]);
+  for (const prices of [first, second]) {
+    assertEquals([...prices.keys()].sort(), ["coffee", "milk"]);
+  }
+  assertEquals(removed, ["tea"]);
 });
 
 Deno.test("map() keeps an old value when its node first joins one that accepts only smaller ones", async () => {
