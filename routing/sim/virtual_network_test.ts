@@ -129,6 +129,18 @@ Deno.test("VirtualNetwork breaks a link whose transmissions are lost for `giveUp
   assertEquals(probe.numbers, upTo(probe.numbers.length));
 });
 
+Deno.test("VirtualNetwork also breaks that link if earlier packets arrive after a partition", () => {
+  const { network, probe } = pair({ giveUp: 1_000 });
+  network.cut("a", "b");
+  send(network, [0]);
+  network.shape({ loss: 0.9 });
+  send(network, upTo(50));
+  network.clock.tick(100);
+  network.healAll();
+  network.clock.tick(1_000);
+  assertEquals([probe.numbers[0], network.node("a").neighbours], [0, []]);
+});
+
 Deno.test("VirtualNetwork delays held packets after a partition heals, with `backoff`", () => {
   // Lost 1 ms after it was sent, then repeated after 200, 400 and 800 ms.
   const expected = new Map([[false, [1_000, 1_001]], [true, [1_401, 1_401]]]);
