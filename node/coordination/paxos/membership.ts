@@ -418,6 +418,10 @@ export class Membership {
       return;
     }
     if (!isFounder || this.others.length > 0) return;
+    // The others may have learned the lost configuration from this node, and would recover it beside a new founding.
+    const isRecoverable = this.#context.acceptsLoss &&
+      this.#known?.members.every(({ id }) => voters.includes(id));
+    if (isRecoverable) return;
     const witness = [...answers].find(([, { founded }]) => founded > 0);
     if (witness) {
       return this.#context.warn(

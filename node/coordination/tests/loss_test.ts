@@ -187,6 +187,14 @@ async function requestLate(parts: VoterParts): Promise<void> {
   assertEquals([await cluster.membersOf("a"), cluster.warnings], [members, []]);
 }
 
+/** The last disk is lost when only the founder has heard that its voter went on alone. */
+function loseSuccessor(parts: VoterParts): Promise<void> {
+  return restartAtRandom(parts, 798890997);
+}
+
+Deno.test("voters that lose their last disk during a recovery begin again only once", () =>
+  loseSuccessor({ VoterRegisters }));
+
 Deno.test("voters that accept a loss keep their votes after late join requests", () =>
   requestLate({ VoterRegisters }));
 
@@ -297,6 +305,12 @@ const FAULTS: Readonly<
     code: "isMajority(left.length, members.length)",
     fault: "false",
     run: requestLate,
+  },
+  "a founder that knows the lost configuration founds no other one": {
+    file: "membership.ts",
+    code: "if (isRecoverable) return;",
+    fault: "",
+    run: loseSuccessor,
   },
   "only the first voter with its disk goes on": {
     file: "membership.ts",
