@@ -137,7 +137,9 @@ Deno.test("VirtualNetwork also breaks that link if earlier packets arrive after 
   send(network, upTo(50));
   network.clock.tick(100);
   network.healAll();
-  network.clock.tick(1_000);
+  network.clock.tick(990);
+  assertEquals(network.node("a").neighbours, ["b"]);
+  network.clock.tick(20);
   assertEquals([probe.numbers[0], network.node("a").neighbours], [0, []]);
 });
 

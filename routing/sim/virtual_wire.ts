@@ -284,8 +284,9 @@ export abstract class WireEnd {
 
   #progress(): void {
     this.#stuckSince = -1;
+    this.#cancelGiveUp();
     // Transmissions from before a lost one still arrive, but do not save the connection.
-    if (!this.#hasFailed) this.#cancelGiveUp();
+    if (this.#hasFailed) this.#planGiveUp();
   }
 
   /** Handles a transmission that was lost for too long. Later ones are lost too. */
