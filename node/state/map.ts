@@ -66,6 +66,7 @@ export interface MapWatcher extends Disposable {
   /**
    * The position after the last change that was reported. Save it with your result. It takes
    * about 50 characters for each node that has ever used the map, so let nodes keep their ids.
+   * While the map `isStale`, it can be twice as long.
    */
   readonly cursor: string;
 }

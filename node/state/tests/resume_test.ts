@@ -1,8 +1,8 @@
 /** Watchers of a map that continue where an earlier one stopped. */
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import { nextIncarnation } from "@devts/routing";
-import { pass, passFor, START } from "../../tests/_support.ts";
-import { virtualWorld, type World } from "../../tests/_world.ts";
+import { pass, passFor, passUntil, START } from "../../tests/_support.ts";
+import { delayed, virtualWorld, type World } from "../../tests/_world.ts";
 import { memoryStorage } from "../../storage/memory.ts";
 import { map, type MapWatcher, type ReplicatedMap } from "../map.ts";
 import type { StateOptions } from "../types.ts";
@@ -157,6 +157,37 @@ Deno.test("map().watch({ since }) reports everything if the place is not known a
     const next = follow(empty.kv, { ...second, watcher: { cursor } });
     await pass(clock, 10_000);
     assertEquals(next.seen, ["reset", ["z", 1]]);
+  }
+});
+
+Deno.test("map().watch({ since }) begins again only if a write that a stale node has reported is lost", async () => {
+  for (const isLost of [true, false]) {
+    await using world = virtualWorld();
+    const { clock } = world;
+    const a = await start(world, "a");
+    await start(world, "b");
+    const c = await start(world, "c");
+    const first = follow(c.kv);
+    await pass(clock, 100);
+    // "c" is stale until it has fetched from the new node.
+    const { node } = world.add("d", {
+      transport: delayed(world.network, clock, () => 20),
+    });
+    node.use("kv", map());
+    await passFor(clock, node.listen("memory://d"));
+    const joined = node.join("memory://a");
+    await passUntil(clock, () => c.kv.isStale);
+    world.cut("c");
+    c.kv.set("x", 1);
+    await passUntil(clock, () => first.entries.has("x"));
+    first.watcher[Symbol.dispose]();
+    await passFor(clock, joined);
+    if (isLost) await c.close();
+    else world.mend("c");
+    await pass(clock, 60_000);
+    const next = follow(a.kv, first);
+    await pass(clock, 10_000);
+    assertEquals(next.seen, isLost ? ["reset"] : [["x", 1]]);
   }
 });
 

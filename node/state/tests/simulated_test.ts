@@ -140,7 +140,13 @@ function connect({ id, kv }: Served): void {
     if (value === undefined) entries.delete(key);
     else entries.set(key, value);
     client.cursor = watcher.cursor;
-  }, { since, reset: () => entries.clear() });
+  }, {
+    since,
+    reset() {
+      entries.clear();
+      client.cursor = "";
+    },
+  });
   const client = { cursor: since, entries, watcher };
   clients.set(id, client);
 }

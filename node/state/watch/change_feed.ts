@@ -21,6 +21,7 @@ import {
   type Position,
   positionOf,
   toCursor,
+  withSeen,
 } from "./map_position.ts";
 import type { Replication } from "../replication/replication.ts";
 import { NarrowCallbacks, type WatchedKeys } from "./watchers.ts";
@@ -41,10 +42,25 @@ export interface Watched {
 /** A position in the changes of the map. It is encoded as text only if the program reads that. */
 class Place {
   readonly #position: Position | null;
+  /** The results of `withSeen`, so that many watchers share one text. */
+  readonly #variants: WeakMap<Position, Place>;
   #text: string | null = null;
 
-  constructor(position: Position | null) {
+  constructor(
+    position: Position | null,
+    variants = new WeakMap<Position, Place>(),
+  ) {
     this.#position = position;
+    this.#variants = variants;
+  }
+
+  /** Returns the same place for a watcher that may have seen the writes up to a later position. */
+  withSeen(later: Position): Place {
+    if (!this.#position) return this;
+    const place = this.#variants.get(later) ??
+      new Place(withSeen(this.#position, later), this.#variants);
+    this.#variants.set(later, place);
+    return place;
   }
 
   get text(): string {
@@ -119,6 +135,8 @@ export class ChangeFeed {
   /** Collects changed keys while there are watchers. */
   #observing: Disposable | null = null;
   #isScheduled = false;
+  /** The writes that were merged at the last report. */
+  #merged: Position = { spans: [], retired: [] };
 
   constructor(
     scope: Pick<Scope, "clock" | "fault">,
@@ -220,8 +238,9 @@ export class ChangeFeed {
       });
     }
     this.#changed.clear();
+    this.#merged = positionOf(replicas);
     // While this node may lack earlier runs of a node, the position could seem to include them.
-    if (!isStale) this.place = new Place(positionOf(replicas));
+    if (!isStale) this.place = new Place(this.#merged);
     for (const [watcher, place] of due) {
       this.#reportTo(watcher, place, !isStale);
     }
@@ -232,7 +251,8 @@ export class ChangeFeed {
   #reportTo(watcher: FeedWatcher, place: Place, isCurrent: boolean): void {
     const { due, watched } = watcher;
     watcher.due = [];
-    watcher.stay(place);
+    const seesMore = !isCurrent && due.length > 0;
+    watcher.stay(seesMore ? place.withSeen(this.#merged) : place);
     let left = due.length;
     for (const key of due) {
       if (watcher.isDisposed) return;

@@ -20,7 +20,10 @@ import {
 import { toBase64, unpack } from "../../wire/carried_bytes.ts";
 
 /** The writes that are merged, in the format of messages. */
-export type Position = Pick<Head, "spans" | "retired">;
+export interface Position extends Pick<Head, "spans" | "retired"> {
+  /** Later writes that the watcher may have seen. If they get lost, no change corrects its copy. */
+  readonly seen?: Head["spans"];
+}
 
 /** Returns the position after everything that is merged. */
 export function positionOf(replicas: Replicas): Position {
@@ -31,17 +34,30 @@ export function positionOf(replicas: Replicas): Position {
   return { spans, retired: replicas.retiredList };
 }
 
+/** Returns the same position for a watcher that may have seen the writes up to a later one. */
+export function withSeen(position: Position, later: Position): Position {
+  const known = KnownWrites.of(position);
+  const seen = later.spans.filter((span) => span.to > known.seqOf(span));
+  return { ...position, seen };
+}
+
 /** Encodes a position as text. */
 export function toCursor(position: Position): string {
   const writer = new Writer(256);
   writeHead(writer, { ...EMPTY, ...position });
+  // Versions up to 0.7 ignore this part.
+  if (position.seen?.length) {
+    writeHead(writer, { ...EMPTY, spans: position.seen });
+  }
   return toBase64(writer.view());
 }
 
 /** Reads a position; `null` if the text is none, or of another version. */
 export function fromCursor(cursor: string): Position | null {
   try {
-    return readHead(new Reader(unpack(cursor)));
+    const reader = new Reader(unpack(cursor));
+    const head = readHead(reader);
+    return reader.done ? head : { ...head, seen: readHead(reader).spans };
   } catch {
     return null;
   }
@@ -49,7 +65,7 @@ export function fromCursor(cursor: string): Position | null {
 
 /** Returns true if a position includes writes that are not merged here. */
 export function isAhead(
-  { spans, retired }: Position,
+  { spans, retired, seen = [] }: Position,
   replicas: Replicas,
 ): boolean {
   const isMissing = (id: string, seq: number): boolean => {
@@ -57,7 +73,7 @@ export function isAhead(
     const run = parseReplicaId(id);
     return !run || !covers(replicas.retired.get(run.node), run, seq);
   };
-  return spans.some(({ id, to }) => isMissing(id, to)) ||
+  return [...spans, ...seen].some(({ id, to }) => isMissing(id, to)) ||
     retired.some(([node, { incarnation, seq }]) =>
       isMissing(replicaId(node, incarnation), seq)
     );
