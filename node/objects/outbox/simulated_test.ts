@@ -85,7 +85,13 @@ async function failureOf(parts: Parts, seed: number): Promise<string | null> {
   /** The last result of each node's reads; "" if all was right. */
   const findings = new WeakMap<Features, string>();
   let lastWrite = 0;
-  let writing = 0;
+  /** The present run of each machine. The writes of a crashed one never end. */
+  const runs = new Map<string, Features>();
+  const writing = new WeakMap<Features, number>();
+  const countWrite = (features: Features, change: number): void => {
+    lastWrite++;
+    writing.set(features, (writing.get(features) ?? 0) + change);
+  };
   let finding = "";
   let looks = 0;
   const report = await simulateStore<Features>({
@@ -101,7 +107,7 @@ async function failureOf(parts: Parts, seed: number): Promise<string | null> {
         registers = memoryRegisters();
         acknowledged.clear();
         finding = "";
-        writing = 0;
+        runs.clear();
       }
       const features = createNode().use(
         "shop",
@@ -111,9 +117,12 @@ async function failureOf(parts: Parts, seed: number): Promise<string | null> {
             scope,
             { registers, storage, copies: 3 },
             // Only during writes, so that the first retry after them succeeds.
-            () => writing > 0 && scope.random() < 0.1,
+            () =>
+              runs.values().some((one) => writing.get(one)) &&
+              scope.random() < 0.1,
           ),
       );
+      runs.set(id, features);
       let seen = -1;
       // Once nothing was written for longer than the longest pause between retries, all items have arrived.
       const look = async (): Promise<void> => {
@@ -134,12 +143,10 @@ async function failureOf(parts: Parts, seed: number): Promise<string | null> {
       return features;
     },
     async write(features, key) {
-      lastWrite++;
-      writing++;
-      const n = await features.publish(key).finally(() => {
-        lastWrite++;
-        writing--;
-      });
+      countWrite(features, 1);
+      const n = await features.publish(key).finally(() =>
+        countWrite(features, -1)
+      );
       acknowledged.set(key, Math.max(n, acknowledged.get(key) ?? 0));
     },
     read: () => undefined,
