@@ -19,6 +19,10 @@ const REWORDED: ReadonlyMap<Release, readonly [string, string][]> = new Map([
 const RACES: ReadonlyMap<string, readonly [string, string][]> = new Map([
   // It skips the lines which it has got so far, although its program may have printed all at once.
   ["examples/router_alone_test.ts", [["process.lines.length", "0"]]],
+  // It lets a test of the suite that blocks the process for seconds overlap with those whose streams expire.
+  ["examples/tests/durable_streams_test.ts", [
+    ['...["--sequence.concurrent", "--maxConcurrency=4"],', ""],
+  ]],
   // It kills the writer of the first night, for which the others may have started too late.
   ["examples/nightly_report_test.ts", [
     [

@@ -45,8 +45,6 @@ async function passesSuite(servers: Servers, cwd: string): Promise<void> {
   const urls = [1, 2, 3].map((id) => servers.url(id, ""));
   await run([
     ...["node", "node_modules/vitest/vitest.mjs", "run", "--testTimeout=60000"],
-    // Many of its tests wait for a stream to expire.
-    ...["--sequence.concurrent", "--maxConcurrency=4"],
     ...["--reporter=dot", "--reporter=json", "--outputFile=report.json"],
   ], { cwd, env: { SERVERS: urls.join(), NO_COLOR: "1" } });
   const report = JSON.parse(await Deno.readTextFile(`${cwd}/report.json`));

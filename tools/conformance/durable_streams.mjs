@@ -25,6 +25,8 @@ const balancer = createServer((request, response) => {
   request.pipe(forwarded.on("error", () => response.destroy()));
   response.on("close", () => forwarded.destroy());
 });
+// A test of the suite blocks this process for seconds. An overdue timeout would then reset the next request.
+balancer.keepAliveTimeout = 0;
 await once(balancer.listen(0, "127.0.0.1").unref(), "listening");
 
 runConformanceTests({ baseUrl: `http://127.0.0.1:${balancer.address().port}` });
