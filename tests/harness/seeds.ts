@@ -15,6 +15,8 @@ import {
   type Trial,
   UNTIL,
 } from "../../tools/search_protocol.ts";
+import { SIMULATED } from "../../tools/tiers.ts";
+import { seededUuids } from "./uuids.ts";
 
 /** First seed that a test uses. */
 export const FROM = countOf("FROM") ?? 1;
@@ -44,6 +46,8 @@ export function testSeeds(
 ): void {
   testSeedLoop(name, usual, async (seeds) => {
     for (const seed of seeds) {
+      // Other tests name real databases by UUIDs.
+      using _ = SIMULATED.test(Deno.mainModule) ? seededUuids(seed) : null;
       try {
         await withInvariants(() => run(seed));
       } catch (cause) {

@@ -53,6 +53,7 @@ const known = {
   mkdir: fs.mkdir,
   stat: fs.stat,
   build: { os: process.platform },
+  mainModule: process.argv[2],
   env: { get: (name) => process.env[name] },
   connect: async ({ hostname = "127.0.0.1", port }) =>
     disposable(await nodeSockets.connect({ hostname, port })),

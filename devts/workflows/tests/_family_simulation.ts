@@ -16,6 +16,7 @@ import {
 } from "@devts/routing/testing";
 import { MemoryDatabase } from "../../../node/database/_memory.ts";
 import { Disk, smallObjects } from "../../../node/objects/tests/_small.ts";
+import { seededUuids } from "../../../tests/harness/uuids.ts";
 import type { Step } from "../mod.ts";
 import { LIMITS, rulesOf } from "../options.ts";
 import { LENIENT, type RuleSet } from "../rule_sets.ts";
@@ -300,7 +301,8 @@ export async function simulateFamilies(
   kinds: KindName | readonly KindName[],
   ruleSet: RuleSet = LENIENT,
 ): Promise<void> {
-  using _ = disturbAnswers(modules);
+  using _answers = disturbAnswers(modules);
+  using _uuids = seededUuids(seed);
   const simulation = new Simulation(modules, seed, ruleSet);
   try {
     if (typeof kinds === "string") await simulation.withDeploy(kinds);

@@ -1,5 +1,5 @@
 /** `step.call` and `publish` in virtual time, with faults. The test runs a few seeds; `SEEDS=1000` runs many. */
-import { assertMatch, assertRejects } from "@std/assert";
+import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { testSeeds } from "../../../tests/harness/seeds.ts";
 import { mutantTest } from "../../../node/coordination/tests/_mutant.ts";
 import { LENIENT, SAFE } from "../rule_sets.ts";
@@ -141,11 +141,11 @@ for (
     async ({ workflowWith, Runner }) => {
       // They are copies of those modules.
       const modules = { workflowWith, Runner } as Modules;
-      const { message } = await assertRejects(
-        () => simulateFamilies(modules, 2, kind),
-        Error,
-      );
+      const failure = (): Promise<Error> =>
+        assertRejects(() => simulateFamilies(modules, 2, kind), Error);
+      const { message } = await failure();
       assertMatch(message, symptom);
+      assertEquals((await failure()).message, message, "the seed repeats it");
     },
   ));
 }
