@@ -42,14 +42,11 @@ export interface Watched {
 /** A position in the changes of the map. It is encoded as text only if the program reads that. */
 class Place {
   readonly #position: Position | null;
-  /** The results of `withSeen`, so that many watchers share one text. */
-  readonly #variants: WeakMap<Position, Place>;
+  /** Caches `withSeen` by its argument, so that a cursor is encoded once for all watchers at this place. */
+  #variants: WeakMap<Position, Place> | undefined;
   #text: string | null = null;
 
-  constructor(
-    position: Position | null,
-    variants = new WeakMap<Position, Place>(),
-  ) {
+  constructor(position: Position | null, variants?: WeakMap<Position, Place>) {
     this.#position = position;
     this.#variants = variants;
   }
@@ -57,6 +54,7 @@ class Place {
   /** Returns the same place for a watcher that may have seen the writes up to a later position. */
   withSeen(later: Position): Place {
     if (!this.#position) return this;
+    this.#variants ??= new WeakMap();
     const place = this.#variants.get(later) ??
       new Place(withSeen(this.#position, later), this.#variants);
     this.#variants.set(later, place);
