@@ -1,6 +1,8 @@
 /**
- * Fails a simulation that calls `setTimeout` with a delay. CI runs simulations at the lowest priority, where such a test
- * would fail only now and then. `deno task test` preloads this module into each test file.
+ * Keeps simulations repeatable. It seeds their UUIDs, and fails one that calls `setTimeout` with a delay: CI runs
+ * simulations at the lowest priority, where such a test would fail only now and then.
+ *
+ * `deno task test` preloads this module into each test file.
  *
  * @module
  */
@@ -8,6 +10,7 @@ import { wrapTests } from "./_wrap_tests.ts";
 import { SIMULATED } from "./tiers.ts";
 
 if (SIMULATED.test(Deno.mainModule)) {
+  const { seededUuids } = await import("../tests/harness/uuids.ts");
   // It is thrown after the test, as a test of a planted fault may accept any error.
   let mistake: Error | undefined;
   globalThis.setTimeout = new Proxy(setTimeout, {
@@ -24,6 +27,7 @@ if (SIMULATED.test(Deno.mainModule)) {
   wrapTests((test) => ({
     ...test,
     async fn(context): Promise<void> {
+      using _uuids = seededUuids(1);
       mistake = undefined;
       await test.fn(context);
       if (mistake) throw mistake;

@@ -1,11 +1,13 @@
-import { assertMatch } from "@std/assert";
+import { assertEquals, assertMatch } from "@std/assert";
 
 const SOURCE = `
   Deno.test("pause", () => new Promise((resolve) => setTimeout(resolve, 5)));
   Deno.test("turn", () => new Promise((resolve) => setTimeout(resolve, 0)));
+  Deno.test("id", () => console.log("id:", crypto.randomUUID()));
+  Deno.test("same id", () => console.log("id:", crypto.randomUUID()));
 `;
 
-Deno.test("a real timer fails a simulation, and no other test", async () => {
+Deno.test("only a simulation has seeded UUIDs, and fails with a real timer", async () => {
   await using stack = new AsyncDisposableStack();
   const folder = await Deno.makeTempDir();
   stack.defer(() => Deno.remove(folder, { recursive: true }));
@@ -18,5 +20,6 @@ Deno.test("a real timer fails a simulation, and no other test", async () => {
   }).output();
   const report = new TextDecoder().decode(stdout);
   assertMatch(report, /pause => \S+rules_test\.js:2:.*\n.*real timer of 5 ms/);
-  assertMatch(report, /3 passed \| 1 failed/);
+  assertMatch(report, /7 passed \| 1 failed/);
+  assertEquals(new Set(report.match(/^id: .*/gm)).size, 3);
 });

@@ -1,5 +1,5 @@
 /** The ids of jobs and runs come from `crypto.randomUUID`. They choose partitions, and so the course of a simulation. */
-import { seededRandom } from "@devts/routing/testing";
+import { seededRandom } from "@devts/devts/routing/testing";
 
 /** Lets a seed determine the UUIDs until the result is disposed. */
 export function seededUuids(seed: number): Disposable {

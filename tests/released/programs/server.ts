@@ -15,6 +15,7 @@ import { memoryStorage, type Storage } from "@devts/devts/storage";
 import { topic } from "@devts/devts/topics";
 import { memory } from "@devts/devts/transport/memory";
 import { workflow } from "@devts/devts/workflows";
+import { seededUuids } from "../../harness/uuids.ts";
 import * as observations from "./observations.ts";
 import { describe } from "./observations.ts";
 
@@ -137,16 +138,6 @@ function storageOf(tables: Stored["tables"]): Storage {
   };
 }
 
-/** Makes the ids that devts chooses repeatable. They decide the partitions of runs, and no option sets their source. */
-function seedIds(seed: number): void {
-  const random = seededRandom(seed);
-  const digit = (): string => Math.floor(16 * random()).toString(16);
-  const hex = (length: number): string =>
-    Array.from({ length }, digit).join("");
-  crypto.randomUUID = () =>
-    `${hex(8)}-${hex(4)}-4${hex(3)}-8${hex(3)}-${hex(12)}`;
-}
-
 /** Returns the functions with which a program reads and spends time. */
 function timeOf(clock: VirtualClock): Record<string, unknown> {
   return {
@@ -170,7 +161,7 @@ async function run(
   { setup, script, stored: { time, tables }, isDefined, url }: Task,
 ): Promise<Report> {
   periods = [[]];
-  seedIds(time);
+  using _uuids = seededUuids(time);
   await using database = url === undefined
     ? undefined
     : await (await import("./database.ts")).Database.open(url, START);
