@@ -46,7 +46,7 @@ export function testSeeds(
 ): void {
   testSeedLoop(name, usual, async (seeds) => {
     for (const seed of seeds) {
-      // Other tests name real databases by UUIDs.
+      // Only in simulations: other tests need unique UUIDs to name real databases.
       using _ = SIMULATED.test(Deno.mainModule) ? seededUuids(seed) : null;
       try {
         await withInvariants(() => run(seed));
@@ -57,7 +57,10 @@ export function testSeeds(
   });
 }
 
-/** Registers a test that loops over its seeds itself, to share a setup or to add up results. It checks no invariants. */
+/**
+ * Registers a test that loops over its seeds itself, to share a setup or to add up results. It checks no invariants,
+ * and does not reseed UUIDs.
+ */
 export function testSeedLoop(
   name: string,
   usual: number,

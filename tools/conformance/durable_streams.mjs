@@ -25,7 +25,7 @@ const balancer = createServer((request, response) => {
   request.pipe(forwarded.on("error", () => response.destroy()));
   response.on("close", () => forwarded.destroy());
 });
-// A test of the suite blocks this process for seconds. An overdue timeout would then reset the next request.
+// No keep-alive timeout: a test blocks this process for seconds, and the overdue timeout would reset the next request.
 balancer.keepAliveTimeout = 0;
 await once(balancer.listen(0, "127.0.0.1").unref(), "listening");
 

@@ -302,6 +302,7 @@ export async function simulateFamilies(
   ruleSet: RuleSet = LENIENT,
 ): Promise<void> {
   using _answers = disturbAnswers(modules);
+  // Seed here too: tests of planted faults bypass `testSeeds`.
   using _uuids = seededUuids(seed);
   const simulation = new Simulation(modules, seed, ruleSet);
   try {

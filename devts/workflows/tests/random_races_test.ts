@@ -2,6 +2,7 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import fc from "fast-check";
 import { testSeeds } from "../../../tests/harness/seeds.ts";
+import { seededUuids } from "../../../tests/harness/uuids.ts";
 import type { Step } from "../mod.ts";
 import { LENIENT, SAFE } from "../rule_sets.ts";
 import type { Controls } from "../run/context.ts";
@@ -119,6 +120,7 @@ const CASES = [
 
 for (const [name, ruleSet, program] of CASES) {
   testSeeds(name, 1, async (seed) => {
+    using _uuids = seededUuids(seed);
     await using lab = new Lab();
     lab.ruleSet = ruleSet;
     const flow = await lab.deploy(program, { keep: 3 * DAY });
