@@ -20,6 +20,10 @@ export interface OptionDefaults {
   readonly conflictRetry: "function" | "handler";
   /** An option of the node. */
   readonly heapReserve: number | "auto";
+  /** An option of `workflow`. */
+  readonly allowLabelErrors: boolean;
+  /** An option of `gateway`. */
+  readonly partialFind: boolean;
 }
 
 const ORIGINAL: OptionDefaults = {
@@ -29,6 +33,8 @@ const ORIGINAL: OptionDefaults = {
   keepFailedChildren: false,
   conflictRetry: "function",
   heapReserve: 192 * 2 ** 20,
+  allowLabelErrors: true,
+  partialFind: false,
 };
 
 const V1_0: OptionDefaults = {
@@ -38,6 +44,8 @@ const V1_0: OptionDefaults = {
   keepFailedChildren: true,
   conflictRetry: "handler",
   heapReserve: "auto",
+  allowLabelErrors: false,
+  partialFind: true,
 };
 
 /**
