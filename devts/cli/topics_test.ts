@@ -171,6 +171,8 @@ Deno.test("the owner reports consumers in its metrics, and the dashboard of any 
   shop.broken.clear();
   const route = "retry-messages?topic=orders&consumer=billing";
   assertEquals((await ask(other, route)).status, 403);
+  const one = await ask(other, `${route}&position=1`, { "x-devts": "retry" });
+  assertEquals(one.status, 400);
   assertEquals((await ask(other, route, { "x-devts": "retry" })).status, 200);
   await eventually(() => shop.billed.length === 4);
 });

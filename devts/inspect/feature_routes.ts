@@ -3,6 +3,7 @@
  * all need a credential. The others are released, and stay as they are.
  */
 import type { ActionName } from "../admin/actions.ts";
+import { refuseFilters } from "../work/bulk.ts";
 import { readBody } from "./body.ts";
 import { act, checkRetry, logged } from "./data/actions.ts";
 import { job, jobs } from "./data/jobs.ts";
@@ -131,13 +132,19 @@ export function changeOf(
       header: "retry",
       guarded: "retry messages",
       attempted: "retry the dead letters",
-      run: () =>
-        retry(
+      run() {
+        // An application may choose the cluster by a tenant.
+        refuseFilters(
+          "",
+          [...searchParams.keys()].filter((name) => name !== "tenant"),
+        );
+        return retry(
           "topics retry",
           [topic, consumer],
           "There are no such dead letters.",
           () => topics.retry(topic, consumer),
-        ),
+        );
+      },
     };
   }
   if (pathname.endsWith("/retry-run")) {

@@ -90,6 +90,9 @@ export async function act(
     throw new TypeError("there is no such action");
   }
   const parameters = parametersOf(action);
+  if (given.length > parameters.length) {
+    throw new TypeError(`"${action}" takes only ${ACTIONS[action].args}`);
+  }
   const args = parameters.map(({ name, isOptional }, at) => {
     const value: unknown = given[at] ?? "";
     if (typeof value === "string" && (value !== "" || isOptional)) return value;

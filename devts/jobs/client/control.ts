@@ -35,6 +35,7 @@ import {
   UPDATE_FIELDS,
 } from "../options.ts";
 import { decode, type Payloads } from "../../work/attempts/payloads.ts";
+import { checkBulk } from "../../work/bulk.ts";
 import { jobOf } from "../job_of.ts";
 import type { QueueClient } from "./queue_client.ts";
 import type { WithMoved } from "../../work/outbox/count.ts";
@@ -58,6 +59,7 @@ const FIRST_PAGE = 50;
 const PAGE = 200;
 /** Maximum length of a cron expression, in characters. */
 const MAX_CRON = 1_000;
+const REMOVE_ALL_OPTIONS = { olderThan: true };
 
 /** See `Jobs` for the meaning of the methods. Their `others` are arguments that they do not take. */
 export class QueueControl<T, R> {
@@ -184,6 +186,7 @@ export class QueueControl<T, R> {
   counts(...others: unknown[]): Promise<Readonly<Record<JobState, number>>> {
     const what = `Cannot count the jobs of "${this.name}": `;
     return this.#run(what, others, async () => {
+      checkBulk(this.#scope, what, others, { effect: "read" });
       const [{ moved: _, ...counts }, blocked] = await this.#withBlocked(
         (front) => this.#client.queue.counts(front),
       );
@@ -194,6 +197,7 @@ export class QueueControl<T, R> {
   stats(...others: unknown[]): Promise<QueueStats> {
     const what = `Cannot read the figures of "${this.name}": `;
     return this.#run(what, others, async () => {
+      checkBulk(this.#scope, what, others, { effect: "read" });
       const [{ moved: _, ...stats }, blocked] = await this.#withBlocked(
         (front) => this.#client.queue.stats(front),
       );
@@ -288,6 +292,10 @@ export class QueueControl<T, R> {
   retryAll(...options: unknown[]): Promise<number> {
     const what = `Cannot retry the failed jobs of "${this.name}": `;
     return this.#run(what, options, async () => {
+      checkBulk(this.#scope, what, options, {
+        effect: "change",
+        options: RETRY_ALL_OPTIONS,
+      });
       const { includeHandled = false } = looseOptions(
         this.#scope.logger,
         options[0],
@@ -304,11 +312,13 @@ export class QueueControl<T, R> {
 
   promoteAll(...others: unknown[]): Promise<number> {
     const what = `Cannot promote the delayed jobs of "${this.name}": `;
-    return this.#run(what, others, () =>
-      this.#changeAll(
+    return this.#run(what, others, () => {
+      checkBulk(this.#scope, what, others, { effect: "change" });
+      return this.#changeAll(
         what,
         (cursor) => this.#client.queue.promoteSome(cursor),
-      ));
+      );
+    });
   }
 
   /** Makes the steps of a bulk change, and returns the number of changed jobs. */
@@ -344,14 +354,20 @@ export class QueueControl<T, R> {
   removeAll(
     filter: JobFilter,
     options: { readonly olderThan?: number } = {},
+    ...others: unknown[]
   ): Promise<number> {
     const what = `Cannot remove the jobs of "${this.name}": `;
     return this.#run(what, [options], async () => {
       const { olderThan = 0 } = options;
       // A misspelled option would remove more than was meant.
       for (const name of Object.keys(options)) {
-        checkChoice(`${what}an option`, name, ["olderThan"]);
+        checkChoice(`${what}an option`, name, Object.keys(REMOVE_ALL_OPTIONS));
       }
+      checkBulk(this.#scope, what, [options, ...others], {
+        effect: "delete",
+        options: REMOVE_ALL_OPTIONS,
+        indexes: FILTERS.length,
+      });
       checkChoice(`${what}the state`, filter, FILTERS);
       checkNumber(`${what}olderThan`, olderThan, 0, Infinity, " of ms");
       let total = 0;
@@ -387,12 +403,11 @@ export class QueueControl<T, R> {
     others: readonly unknown[],
   ): Promise<void> {
     const send = (): Promise<void> => this.#client.queue.setPaused(isPaused);
-    // Committed jobs may replace or outrank those that start now.
-    return this.#run(
-      what,
-      others,
-      isPaused ? send : () => this.#afterOutbox(send),
-    );
+    return this.#run(what, others, () => {
+      checkBulk(this.#scope, what, others, { effect: "change" });
+      // Committed jobs may replace or outrank those that start now.
+      return isPaused ? send() : this.#afterOutbox(send);
+    });
   }
 
   schedule(

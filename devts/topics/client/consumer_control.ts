@@ -5,6 +5,7 @@ import type { Remote } from "@devts/node/objects";
 import { pause } from "@devts/routing/clock";
 import { hasTransaction } from "../../work/attempts/checks.ts";
 import type { Receipts } from "../../work/attempts/receipts.ts";
+import { checkBulk } from "../../work/bulk.ts";
 import { TopicError } from "../errors.ts";
 import type { Rejection } from "../messages.ts";
 import { checkPosition, checkSignal, placeOf } from "../options.ts";
@@ -32,7 +33,7 @@ const STOP = { limit: 2_000, interval: 20 };
 export interface ControlContext extends CaughtUpContext {
   readonly scope: Pick<
     Scope,
-    "name" | "forProgram" | "logger" | "clock" | "signal"
+    "name" | "forProgram" | "logger" | "clock" | "wallClock" | "signal"
   >;
   readonly head: Remote<Head>;
   readonly encoder: MessageEncoder;
@@ -77,7 +78,9 @@ export class ConsumerControl<T> implements Consumer<T> {
     return this.#context.scope.forProgram(this.#caughtUp(options));
   }
 
-  failed(): AsyncGenerator<DeadLetter<T>> {
+  failed(...others: unknown[]): AsyncGenerator<DeadLetter<T>> {
+    const what = this.#what("read the dead letters of");
+    checkBulk(this.#context.scope, what, others, { effect: "read" });
     return this.failedFrom(0);
   }
 
@@ -103,9 +106,14 @@ export class ConsumerControl<T> implements Consumer<T> {
     return this.#context.scope.forProgram(this.#change("discard", args));
   }
 
-  remove(): Promise<boolean> {
+  remove(...others: unknown[]): Promise<boolean> {
+    return this.#context.scope.forProgram(this.#remove(others));
+  }
+
+  async #remove(others: readonly unknown[]): Promise<boolean> {
     const { scope, head, onMoved } = this.#context;
-    return scope.forProgram(head.remove(this.#name).finally(onMoved));
+    checkBulk(scope, this.#what("remove"), others, { effect: "delete" });
+    return await head.remove(this.#name).finally(onMoved);
   }
 
   #what(action: string): string {

@@ -29,6 +29,7 @@ import {
   hasTransaction,
   looseOptions,
 } from "../../work/attempts/checks.ts";
+import { checkBulk } from "../../work/bulk.ts";
 import type { OutboxPump } from "../../work/outbox/pump.ts";
 import { transactionOf } from "../../postgres/transactions.ts";
 import { OUTCOME, type RunOutcome, WORKFLOW } from "../admin/registry.ts";
@@ -302,10 +303,14 @@ export class WorkflowClient<I, R> implements Workflow<I, R>, RunSearch {
     });
   }
 
-  async *list(filter: RunFilter): AsyncIterable<RunSummary> {
-    const { index, pump } = this.#context;
-    const what = `Cannot list the runs of "${this.name}": the state`;
-    checkChoice(what, filter, FILTERS);
+  async *list(
+    filter: RunFilter,
+    ...others: unknown[]
+  ): AsyncIterable<RunSummary> {
+    const { scope, index, pump } = this.#context;
+    const what = `Cannot list the runs of "${this.name}": `;
+    checkChoice(`${what}the state`, filter, FILTERS);
+    checkBulk(scope, what, others, { effect: "read" });
     if (filter === "running") await pump?.flush();
     yield* index.list(filter);
   }
