@@ -8,7 +8,7 @@ import {
 } from "@std/assert";
 import pg from "pg";
 import { createNode, type Node, type NodeOptions } from "@devts/devts";
-import { define, mount } from "@devts/devts/define";
+import { define, DefinedObject, mount } from "@devts/devts/define";
 import { gateway } from "@devts/devts/gateway";
 import { inspect } from "@devts/devts/inspect";
 import { jobs } from "@devts/devts/jobs";
@@ -16,7 +16,11 @@ import { memoryStorage, type Storage } from "@devts/devts/storage";
 import { postgres } from "@devts/devts/storage/postgres";
 import { testClock } from "@devts/devts/testing";
 import { memory } from "@devts/devts/transport/memory";
-import { ChildRestartError, workflow } from "@devts/devts/workflows";
+import {
+  ChildRestartError,
+  RunLabelError,
+  workflow,
+} from "@devts/devts/workflows";
 import { Postgres, POSTGRES_BIN } from "../devts/postgres/_server.ts";
 import type { OptionDefaults } from "@devts/node/internal";
 import { TEST_CONFIG } from "../tools/members.ts";
@@ -41,6 +45,8 @@ const TABLE = {
   keepFailedChildren: [false, true],
   conflictRetry: ["function", "handler"],
   heapReserve: [RESERVE, "auto"],
+  allowLabelErrors: [true, false],
+  partialFind: [false, true],
 } satisfies {
   [N in keyof OptionDefaults]: [OptionDefaults[N], OptionDefaults[N]];
 };
@@ -156,6 +162,121 @@ const PROBES: Probes = {
     await assertRejects(async () => orders.result(await orders.start()));
     await clock.advance(60_000);
     return await sales.get("sale") !== null;
+  },
+
+  async allowLabelErrors(defaults, options) {
+    await using node = newNode(defaults);
+    const labels = (url: string) => ({ path: new URL(url).pathname });
+    const pages = define.workflow("pages", (_, url: string) => url, {
+      labels,
+      ...options,
+    });
+    const sites = define.workflow(
+      "sites",
+      (step, url: string) => step.call("load", pages, url),
+    );
+    const app = mount(node, { pages, sites });
+    const plain = node.use(
+      "plain",
+      workflow((_, url: string) => url, { labels, ...options }),
+    );
+    await node.start();
+    const errors: unknown[] = [];
+    const api = gateway({
+      authorize: () => "ada",
+      workflows: { pages: { workflow: app.pages, start: () => true } },
+      onError: (error) => errors.push(error),
+    });
+    const { ok, status } = await api(
+      new Request("http://localhost/workflows/pages", {
+        method: "POST",
+        headers: { "content-type": "application/json" },
+        body: JSON.stringify({ data: "no URL" }),
+      }),
+    );
+    assertEquals([status, errors.length], ok ? [200, 0] : [400, 1]);
+    for (const flow of [app.pages, plain]) {
+      await flow.start("file:///fine");
+      for (
+        const [id, url] of Object.entries({
+          throws: "no URL",
+          long: "file:///".padEnd(300, "x"),
+        })
+      ) {
+        const answer = await flow.start(url, { id }).catch((error: unknown) =>
+          error
+        );
+        assertEquals(answer instanceof RunLabelError, !ok);
+        assertEquals(await flow.get(id) !== null, ok);
+      }
+    }
+    assertEquals(
+      await app.sites.result(await app.sites.start("no URL")),
+      "no URL",
+    );
+    assertEquals(await app.pages.count({ $error: true }), ok ? 4 : 1);
+    return ok;
+  },
+
+  async partialFind(defaults, options) {
+    await using node = newNode(undefined);
+    class Page extends DefinedObject {
+      set(url: string): void {
+        this.store.set("url", url);
+      }
+    }
+    const labels = (url = "") => ({ path: new URL(url).pathname });
+    const { pages, loads } = mount(node, {
+      pages: define.objects("pages", Page, {
+        labels: (store) => labels(store.get<string>("url")),
+      }),
+      loads: define.workflow("loads", (_, url: string) => url, { labels }),
+    });
+    await node.start();
+    const find = () => ({ path: "/fine" });
+    const api = gateway({
+      defaults,
+      ...options,
+      authorize: () => "ada",
+      objects: { pages: { objects: pages, find } },
+      workflows: { loads: { workflow: loads, find } },
+      onError: () => {},
+    });
+    async function answersAfter(url: string): Promise<string[]> {
+      await pages.get(url).set(url);
+      await loads.result(await loads.start(url));
+      return await Promise.all(
+        ["objects/pages", "workflows/loads"].map(async (route) => {
+          const answer = await api(new Request(`http://localhost/${route}`));
+          const { items, isPartial }: {
+            items: unknown[];
+            isPartial?: boolean;
+          } = await answer.json();
+          return answer.ok
+            ? `${items.length} ${isPartial}`
+            : `${answer.status}`;
+        }),
+      );
+    }
+    assertEquals(await answersAfter("file:///fine"), [
+      "1 undefined",
+      "1 undefined",
+    ]);
+    const answers = await answersAfter("no URL");
+    const isPartial = answers[0] !== "500";
+    assertEquals(answers, isPartial ? ["1 true", "1 true"] : ["500", "500"]);
+    const credential = crypto.randomUUID();
+    const metrics = await inspect(node, { credential })(
+      new Request("http://localhost/metrics", {
+        headers: { authorization: `Bearer ${credential}` },
+      }),
+    );
+    assertEquals(
+      (await metrics.text()).match(/^devts_blocked_searches_total.* 1$/gm)
+        ?.length,
+      2,
+    );
+    return isPartial;
   },
 
   async heapReserve(defaults, options) {

@@ -397,7 +397,12 @@ export interface PageOptions {
 export type Find<W, Item> = (
   where?: W,
   options?: PageOptions,
-) => Promise<{ readonly items: readonly Item[]; readonly next: string | null }>;
+) => Promise<{
+  readonly items: readonly Item[];
+  readonly next: string | null;
+  /** `true` if results may be missing, as their labels have failed. That needs the gateway's option `partialFind`. */
+  readonly isPartial?: boolean;
+}>;
 
 /** The search of a route for objects or runs, if it has the rule `find`. */
 export type FindClient<Route> = Route extends {

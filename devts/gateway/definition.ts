@@ -88,6 +88,7 @@ export interface Definition {
   readonly authorize: Rule;
   readonly userId: Rule | undefined;
   readonly allowAnonymous: boolean;
+  readonly partialFind: boolean;
   readonly objects: ReadonlyMap<string, ListedObjects>;
   readonly jobs: ReadonlyMap<string, ListedJobs>;
   readonly topics: ReadonlyMap<string, ListedTopic>;
@@ -136,6 +137,7 @@ export function definitionOf(
     authorize,
     userId,
     allowAnonymous = defaults.allowAnonymous,
+    partialFind = defaults.partialFind,
     origins = [],
     prefix,
     limits,
@@ -145,6 +147,7 @@ export function definitionOf(
     userId: "function?",
     defaults: "string?",
     allowAnonymous: "boolean?",
+    partialFind: "boolean?",
     objects: "object?",
     jobs: "object?",
     topics: "object?",
@@ -166,6 +169,7 @@ export function definitionOf(
     authorize,
     userId,
     allowAnonymous,
+    partialFind,
     objects,
     jobs,
     topics,

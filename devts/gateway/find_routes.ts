@@ -18,8 +18,13 @@ export async function findObjects(
   { objects, find }: ListedObjects,
   query: string,
 ): Promise<Answer> {
-  const { items, next } = await pageOf(request, objects, find, query);
-  return request.json({ items, next });
+  const { items, next, isPartial } = await pageOf(
+    request,
+    objects,
+    find,
+    query,
+  );
+  return request.json({ items, next, ...isPartial && { isPartial } });
 }
 
 /** Answers `GET /workflows/NAME`. */
@@ -28,7 +33,12 @@ export async function findRuns(
   { workflow, find }: ListedWorkflow,
   query: string,
 ): Promise<Answer> {
-  const { items, next } = await pageOf(request, workflow, find, query);
+  const { items, next, isPartial } = await pageOf(
+    request,
+    workflow,
+    find,
+    query,
+  );
   // The error of a run can reveal internals of the application.
   const runs = items.map(({ id, state, started, ended, labels }) => ({
     id,
@@ -37,7 +47,7 @@ export async function findRuns(
     ended,
     labels,
   }));
-  return request.json({ items: runs, next });
+  return request.json({ items: runs, next, ...isPartial && { isPartial } });
 }
 
 /** Runs the search of a request, until its client leaves. */
@@ -53,7 +63,15 @@ async function pageOf<Page>(
   const signal = request.incoming.signal();
   const where = allowed(asked, await rule(request.caller.user, asked));
   try {
-    return await feature.find(where, { ...options, signal });
+    return await feature.find(where, { ...options, signal }).catch(
+      (error: unknown) => {
+        // `partial` from the start would also accept outdated labels, which may name another tenant.
+        const mayOmit = request.shared.definition.partialFind &&
+          propertiesOf(error).reason === "labels";
+        if (!mayOmit) throw error;
+        return feature.find(where, { ...options, signal, partial: true });
+      },
+    );
   } catch (error) {
     if (signal?.aborted) throw new Refusal(400, "The request was aborted");
     refuse(error);

@@ -138,13 +138,16 @@ export function openApiOf(definition: Definition, prefix: string): object {
   };
 }
 
-function objectPaths({ objects }: Definition, schemas: Schemas): Paths {
+function objectPaths(
+  { objects, partialFind }: Definition,
+  schemas: Schemas,
+): Paths {
   const paths: Paths = {};
   const key = [inPath("key", { ...STRING, minLength: 1, maxLength: MAX_KEY })];
   for (const [name, { methods, watch, read, find }] of objects) {
     if (find) {
       paths[`/objects/${encodeURIComponent(name)}`] = {
-        get: findOperation(`${name}.objects.find`, {
+        get: findOperation(`${name}.objects.find`, partialFind, {
           key: STRING,
           time: NUMBER,
         }),
@@ -240,7 +243,10 @@ function topicPaths({ topics }: Definition, schemas: Schemas): Paths {
   return paths;
 }
 
-function workflowPaths({ workflows }: Definition, schemas: Schemas): Paths {
+function workflowPaths(
+  { workflows, partialFind }: Definition,
+  schemas: Schemas,
+): Paths {
   const paths: Paths = {};
   const { id } = JOB_OPTIONS;
   for (const [name, { start, get, find, data, messages }] of workflows) {
@@ -261,7 +267,7 @@ function workflowPaths({ workflows }: Definition, schemas: Schemas): Paths {
       };
       paths[base] = {
         ...paths[base],
-        get: findOperation(`${name}.runs.find`, run),
+        get: findOperation(`${name}.runs.find`, partialFind, run),
       };
     }
     if (!start && !get) continue;
@@ -305,9 +311,12 @@ function eventPaths({ events }: Definition, schemas: Schemas): Paths {
   return paths;
 }
 
-function findOperation(id: string, item: object): object {
+function findOperation(id: string, partialFind: boolean, item: object): object {
   const items = { type: "array", items: objectOf({ ...item, labels: LABELS }) };
-  const page = objectOf({ items, next: { type: ["string", "null"] } });
+  const page = objectOf(
+    { items, next: { type: ["string", "null"] } },
+    partialFind ? { isPartial: { type: "boolean" } } : {},
+  );
   return operation(id, FIND_PARAMETERS, {
     200: answerOf("A page of results, newest first.", page),
   });

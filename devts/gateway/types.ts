@@ -231,6 +231,13 @@ export interface GatewayOptions<U, C, S, Q, T = unknown, W = unknown> {
    * @default {false with `defaults: "1.0"`, otherwise true}
    */
   readonly allowAnonymous?: boolean | undefined;
+  /**
+   * `true` to answer a search with the other results, and `isPartial: true`, if the function `labels` has failed for an
+   * object or a run that could match. Otherwise the search gets status 500.
+   *
+   * @default {true with `defaults: "1.0"`, otherwise false}
+   */
+  readonly partialFind?: boolean | undefined;
   /** The objects that clients can reach, by their name in URLs. */
   readonly objects?: {
     readonly [N in keyof S]: ObjectsRoute<S[N], NoInfer<U>>;

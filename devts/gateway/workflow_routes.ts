@@ -21,7 +21,13 @@ export async function startRun(
   await demand("start this run", route.start, request.caller.user, data);
   const start = (): Promise<string> =>
     route.workflow.start(data, { id }).catch((error: unknown) => {
-      if (propertiesOf(error).name !== "RunConflictError") throw error;
+      const { name } = propertiesOf(error);
+      if (name === "RunLabelError") {
+        // The cause may be a bug, and can reveal internals of the application.
+        request.shared.problems.report(error);
+        throw new Refusal(400, "The data has no valid labels");
+      }
+      if (name !== "RunConflictError") throw error;
       // The id then derives from the body, so only the schema has made the input of this retry differ.
       if (options.id === undefined) return id;
       throw new Refusal(409, "You have a run with this id and other data");

@@ -73,6 +73,19 @@ export class ChildRestartError extends Error {
   }
 }
 
+/** Thrown by `start` if the function `labels` fails for its input, and the option `allowLabelErrors` is off. */
+export class RunLabelError extends Error {
+  static {
+    brand(this, "RunLabelError");
+  }
+
+  /** Creates the error. */
+  constructor(message: string) {
+    super(message);
+    this.name = "RunLabelError";
+  }
+}
+
 /** Returns the error of a start whose id is taken. */
 export function conflictOf(workflow: string, id: string): RunConflictError {
   return new RunConflictError(

@@ -10,6 +10,7 @@ export { workflow } from "./workflow.ts";
 export {
   ChildRestartError,
   RunConflictError,
+  RunLabelError,
   WorkflowError,
   type WorkflowFailure,
 } from "./errors.ts";

@@ -74,6 +74,13 @@ export interface WorkflowOptions extends StepOptions, ObjectsOptions {
    */
   readonly keepFailedChildren?: boolean;
   /**
+   * `true` to let `start` accept an input for which the function `labels` fails. The run then has the label `$error`.
+   * Otherwise `start` rejects with a `RunLabelError`. Starts by `publish`, `step.call` or SQL are always accepted.
+   *
+   * @default {false if the node has `defaults: "1.0"`, otherwise true}
+   */
+  readonly allowLabelErrors?: boolean;
+  /**
    * Time after which the running steps of a silent server run again on another one, in ms.
    *
    * @default {30_000}
@@ -660,7 +667,7 @@ export interface RunLabelOptions<I, L> extends
    *
    * If it throws, the run has the label `$error`, and is still found by its state. Searches by other labels reject
    * if they could match it, until you deploy a fix or remove the run. The same holds if it returns `state`, `$time`
-   * or more than 15 labels.
+   * or more than 15 labels. See also `allowLabelErrors`.
    */
   readonly labels?:
     | ((input: I, id: string) => L | null | undefined)

@@ -124,6 +124,12 @@ groups:
         annotations:
           summary: "Alarms of {{ $labels.behaviour }} keep failing"
           description: The logs of the servers have the keys and the errors of `onAlarm`.
+      - alert: DevtsLabelsFailing
+        expr: sum by (job, namespace, behaviour) (increase(devts_label_errors_total[30m]) + increase(devts_blocked_searches_total[30m])) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "Labels of {{ $labels.behaviour }} have failed, so searches may reject or be partial"
+          description: "`find({ $error: true })` lists the keys, and the log line `cannot label` has the cause. Fix their data, or the function `labels`."
       # An object retries at least each minute.
       - alert: DevtsPublishFailing
         expr: sum by (job, namespace, behaviour) (increase(devts_publish_errors_total[2m])) > 0

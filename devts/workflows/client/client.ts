@@ -67,6 +67,8 @@ import { outboxRowOf } from "./starts.ts";
 export interface ClientContext extends WorkflowContext {
   readonly runners: InternalObjects<Runner>;
   readonly hasLabels: boolean;
+  /** Throws if `start` must refuse an input because of its labels. */
+  readonly checkLabels: ((input: Uint8Array, id: string) => void) | undefined;
   readonly index: RunIndex;
   /** `null` unless the runs are in a database. */
   readonly pump: OutboxPump | null;
@@ -123,6 +125,7 @@ export class WorkflowClient<I, R> implements Workflow<I, R>, RunSearch {
     const { id = nonce } = options;
     checkText(`${what}its id`, id, 1);
     const input = payloads.encode(value, `${what}its input`);
+    this.#context.checkLabels?.(input, id);
     const origin = { nonce, trace: tracer?.inject() };
     const rowsOf = (): NewOutboxRow[] => [outboxRowOf({ id, input, origin })];
     if (!isTransactional) {

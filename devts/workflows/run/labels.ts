@@ -2,21 +2,28 @@
 import { describeThrown, isRecord } from "@devts/node/internal";
 import type { Labels, Where } from "@devts/node/objects";
 import {
+  labelRowOf,
   type LabelRules,
   labelRulesOf,
   MAX_LABELS,
 } from "@devts/node/objects/internal";
 import type { Payloads } from "../../work/attempts/payloads.ts";
+import { RunLabelError } from "../errors.ts";
 import type { AllOptions } from "../options.ts";
 import { HEAD, type Head, INPUT, RUN } from "../rows.ts";
 import { readValue } from "../values.ts";
+
+export interface RunLabelRules extends LabelRules {
+  /** @throws {RunLabelError} If a run would get the label `$error`. */
+  check(input: Uint8Array, id: string): void;
+}
 
 /** Returns `null` for a workflow without labels, whose runs pay for no index. */
 export function runLabelRules(
   name: string,
   options: AllOptions,
   payloads: Payloads,
-): LabelRules | null {
+): RunLabelRules | null {
   function ofInput(bytes: Uint8Array, id: string): Labels {
     try {
       // The application names the type of the input.
@@ -46,7 +53,15 @@ export function runLabelRules(
         { ...ofInput(input, id), state: head.state, $time: head.started };
     },
   });
-  return rules ? { ...rules, prefix: RUN, builtIn: ["state"], name } : null;
+  if (!rules) return null;
+  const check: RunLabelRules["check"] = (input, id) => {
+    labelRowOf(ofInput(input, id), rules, 0, (why) => {
+      throw new RunLabelError(
+        `Cannot start a run of "${name}": its labels fail, so searches could miss it; fix its input, or the function \`labels\`: ${why}`,
+      );
+    });
+  };
+  return { ...rules, prefix: RUN, builtIn: ["state"], name, check };
 }
 
 /** Returns the stored labels of a run without its state, which is a field of its own. */

@@ -54,6 +54,8 @@ export interface ObjectCounters {
   readonly relabelled?: number;
   /** Number of times that the function `labels` threw, or exceeded a limit. */
   readonly labelErrors?: number;
+  /** Searches that have rejected because of such an error, including those that a gateway then answers partially. */
+  readonly blockedSearches?: number;
   /** Number of times that an object could not pass on what it has published. Each is retried. */
   readonly publishErrors: number;
   /** Number of published items and durable calls that their targets do not take now. Later ones wait behind each. */
@@ -112,6 +114,7 @@ export function newCounts(): ObjectCounts {
     unlabelledPartitions: 0,
     relabelled: 0,
     labelErrors: 0,
+    blockedSearches: 0,
     publishErrors: 0,
     stuckItems: 0,
     droppedItems: 0,

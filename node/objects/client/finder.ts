@@ -77,7 +77,7 @@ const COUNT_OPTIONS: OptionNames<CountOptions> = {
 export interface FinderContext {
   readonly scope: Scope<ExchangeEvents>;
   readonly table: SharedTable;
-  readonly counters: { refusedCalls: number };
+  readonly counters: { refusedCalls: number; blockedSearches: number };
   readonly labels: LabelRules;
   readonly labelIndex: LabelIndex;
   readonly labelRows: LabelRows;
@@ -243,6 +243,7 @@ export class Finder implements Labelled {
 
   /** Names no key, as that may belong to another tenant. */
   #unknownError(): SearchError {
+    this.#context.counters.blockedSearches++;
     return new SearchError(
       "labels",
       `${this.#what}: results could be missing, as the function \`labels\` has failed for keys that could match. find({ $error: true }) lists them, and the log has the cause. Fix the function or their data, or pass \`partial: true\``,
