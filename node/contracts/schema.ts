@@ -5,6 +5,7 @@
  */
 import { isPromise } from "../common/callbacks.ts";
 import { propertiesOf } from "../common/properties.ts";
+import { reasonOf } from "../errors.ts";
 
 /** A schema of any library that supports Standard Schema. */
 export interface StandardSchema<Input = unknown, Output = Input> {
@@ -85,8 +86,8 @@ export function parsed(schema: StandardSchema, value: unknown): unknown {
   const result = schema["~standard"].validate(value);
   if (isPromise(result)) {
     result.catch(() => {});
-    throw new TypeError(
-      "its schema is asynchronous, but events are checked synchronously: move slow checks to the handler",
+    throw thrownByZod(schema, value) ?? new TypeError(
+      "its schema is asynchronous, but data is checked synchronously: move slow checks to the handler",
     );
   }
   if (!result.issues) return result.value;
@@ -96,6 +97,24 @@ export function parsed(schema: StandardSchema, value: unknown): unknown {
   const more = result.issues.length - texts.length;
   if (more > 0) texts.push(`and ${more} more`);
   throw new TypeError(texts.join("; ").slice(0, MAX_TEXT) || "it does not fit");
+}
+
+/** Zod also returns a promise if a refinement or a transform throws. Only its own method tells the two apart. */
+function thrownByZod(schema: StandardSchema, value: unknown): TypeError | null {
+  const { safeParse } = propertiesOf(schema);
+  if (schema["~standard"].vendor !== "zod" || typeof safeParse !== "function") {
+    return null;
+  }
+  try {
+    safeParse.call(schema, value);
+    return null;
+  } catch (cause) {
+    if (cause?.constructor?.name === "$ZodAsyncError") return null;
+    return new TypeError(
+      `its schema has thrown: ${reasonOf(cause)}`.slice(0, MAX_TEXT),
+      { cause },
+    );
+  }
 }
 
 function textOfIssue({ path = [], message }: SchemaIssue): string {

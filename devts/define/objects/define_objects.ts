@@ -22,7 +22,9 @@ import {
   type Send,
 } from "../definition.ts";
 import { type AnyClass, checkClass } from "./class_checks.ts";
+import { withLabelWarning } from "./label_warning.ts";
 import { mountedClass } from "./mounted_class.ts";
+import { rowsOf } from "./rows.ts";
 import type { DefineObjects } from "./types.ts";
 import type { Definition } from "../types.ts";
 
@@ -48,7 +50,14 @@ export const defineObjects: DefineObjects["objects"] = <D extends Definition>(
   const parts: Parts<Handle> = {
     name,
     use: (mount) =>
-      mount.use(name, objects(mountedClass(Class, mount), options)),
+      mount.use(
+        name,
+        (scope) =>
+          objects(
+            mountedClass(Class, mount),
+            withLabelWarning(scope, rowsOf(Class), options),
+          )(scope),
+      ),
     at: {
       publish: durable,
       "step.call": durable,

@@ -4,10 +4,10 @@ import {
   isRecord,
   isSchema,
   type OptionNames,
-  parsed,
   propertiesOf,
 } from "@devts/node/internal";
 import type { RowFormat, RowFormats } from "@devts/node/objects/internal";
+import { parseRow } from "./row_schema.ts";
 import type { MigratedRow, RowSchemas } from "./row_types.ts";
 
 const ROWS = Symbol("rows");
@@ -76,5 +76,8 @@ function formatOf(name: string, row: unknown): RowFormat {
   ) {
     throw new TypeError(`${what}: migrations must be an array of functions`);
   }
-  return { migrations, parse: (value) => parsed(schema, value) };
+  return {
+    migrations,
+    parse: (value, isStored) => parseRow(schema, value, isStored),
+  };
 }

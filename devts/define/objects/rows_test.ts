@@ -260,3 +260,28 @@ testDefined(
     assert(world.warnings.join().includes('"old" has the stored row "cost"'));
   },
 );
+
+testDefined(
+  "labels that read a migrated row warn until they have its version",
+  async ({ newNode, warnings }) => {
+    for (
+      const [row, value, count] of [["name", 0, 0], ["price", 1, 0], [
+        "price",
+        0,
+        1,
+      ]] as const
+    ) {
+      const all = define.objects("products", Product, {
+        labels: (store) => ({ value: store.get(row) }),
+        labelVersions: { value },
+      });
+      const tea = mount(newNode(), { all }).all.get("tea");
+      await tea.raise(1);
+      await tea.raise(1);
+      assertEquals(
+        warnings.filter((line) => line.includes("labelVersions")).length,
+        count,
+      );
+    }
+  },
+);

@@ -30,8 +30,8 @@ export interface RowFormats {
 export interface RowFormat {
   /** Each converts a value to the next version. So their number is the current version. */
   readonly migrations: readonly ((old: unknown) => unknown)[];
-  /** Returns the output of the schema, or throws why a value does not fit. */
-  parse(value: unknown): unknown;
+  /** Returns the output of the schema, or throws why a value does not fit. A stored value has no `undefined` properties. */
+  parse(value: unknown, isStored?: boolean): unknown;
 }
 
 /** Returns the rules of a mounted class, `null` for a defined class that is not mounted, and otherwise `undefined`. */

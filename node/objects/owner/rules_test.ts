@@ -173,7 +173,7 @@ const RULES: Readonly<Record<string, Rule>> = {
   },
   "a random default is stored by a write, and refused in a read": {
     file: "row_versions.ts",
-    code: "isSame(codec, output, format.parse(value))",
+    code: "isSame(codec, output, format.parse(value, true))",
     fault: "true",
     async check({ values, value, format }) {
       await values.get("old").set(0);

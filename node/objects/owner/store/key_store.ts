@@ -379,7 +379,7 @@ export class KeyStore implements Store {
     }
     const format = this.#formatOf(name);
     const stored = format
-      ? toStored(codec, name, this.#object, format, value)
+      ? toStored(this.#context, name, this.#object, format, value)
       : withVersion(codec, 0, value);
     const bytes = encodeExact(codec, stored, logger);
     if (bytes.length + 3 * name.length > maxRow) {
@@ -556,10 +556,11 @@ export class KeyStore implements Store {
     );
     if (!format && !isVersioned(stored)) return stored;
     return fromStored(
-      this.#context.codec,
-      `Cannot read "${name}" of ${this.#object.title}`,
+      this.#context,
+      `"${name}" of ${this.#object.title}`,
       format,
       stored,
+      bytes,
     );
   }
 

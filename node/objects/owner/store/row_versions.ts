@@ -6,8 +6,11 @@
  * converts only its copy of a row, which leaves the row readable for old servers until a method sets it.
  */
 import type { Codec } from "@devts/protocol";
+import { isThenable } from "../../../common/callbacks.ts";
 import { propertiesOf } from "../../../common/properties.ts";
 import { reasonOf } from "../../../errors.ts";
+import type { Logger } from "../../../types.ts";
+import { mapParts } from "../../../wire/parts.ts";
 import { isSameBytes } from "../../../wire/buffers.ts";
 import { decodeExact, encodeExact } from "../../../wire/exact_data.ts";
 import {
@@ -15,6 +18,7 @@ import {
   type RowFormat,
 } from "../../built_in/defined_rules.ts";
 import { RESERVED } from "../../built_in/reserved_rows.ts";
+import { seemsRandom, warnOfRow } from "./row_warnings.ts";
 import { refusal } from "./undo_log.ts";
 
 /**
@@ -24,6 +28,11 @@ import { refusal } from "./undo_log.ts";
 const VERSIONED = `${RESERVED}version`;
 /** The codecs that are known to keep that form. */
 const fitCodecs = new WeakSet<Codec>();
+
+interface RowContext {
+  readonly codec: Codec;
+  readonly logger?: Logger;
+}
 
 /** Is thrown for a stored row that the class cannot read. That is no answer of the method: only a deploy helps. */
 export class UnreadableRowError extends TypeError {
@@ -74,10 +83,10 @@ export function undeclaredRow(what: string): Error {
 /**
  * Returns what a row stores for a value.
  *
- * @throws {TypeError} If the value does not fit the schema.
+ * @throws {TypeError} If the value does not fit the schema, or a read would refuse its stored form.
  */
 export function toStored(
-  codec: Codec,
+  { codec, logger }: RowContext,
   name: string,
   object: { readonly title: string },
   format: RowFormat,
@@ -85,7 +94,10 @@ export function toStored(
 ): unknown {
   const version = format.migrations.length;
   try {
-    const output = stableOutput(codec, format, value);
+    const output = stableOutput(codec, format, format.parse(value));
+    if (!isReadBack(codec, format, output)) {
+      warnOfRow(logger, `"${name}" of ${object.title}`, "changed");
+    }
     return withVersion(codec, version, output);
   } catch (cause) {
     throw new TypeError(
@@ -94,17 +106,40 @@ export function toStored(
   }
 }
 
+/** Returns true if a read returns the output of a schema unchanged. Throws if a read would fail. */
+function isReadBack(codec: Codec, format: RowFormat, output: unknown): boolean {
+  // A version wraps it, or the codec refuses it.
+  if (output === undefined) return true;
+  const bytes = encodeExact(codec, output);
+  const stored = decodeExact(codec, bytes);
+  if (Object.is(stored, output)) return true;
+  try {
+    const read = format.parse(stored, true);
+    if (isSameBytes(bytes, encodeExact(codec, read))) return true;
+    readOutput(codec, format, stored);
+    return false;
+  } catch (cause) {
+    throw new TypeError(
+      `a read would refuse its stored form, which has no undefined properties: ${
+        reasonOf(cause)
+      }`,
+    );
+  }
+}
+
 /**
- * Returns a stored value in the current format. `what` starts the message of an error.
+ * Returns a stored value in the current format. `row` names the row and its object, and `bytes` encode the value.
  *
  * @throws {UnreadableRowError} If the row is newer than the class, or does not fit its schema after the migrations.
  */
 export function fromStored(
-  codec: Codec,
-  what: string,
+  { codec, logger }: RowContext,
+  row: string,
   format: RowFormat | undefined,
   stored: unknown,
+  bytes: Uint8Array,
 ): unknown {
+  const what = `Cannot read ${row}`;
   const [version, old] = partsOf(what, stored);
   const migrations = format?.migrations ?? [];
   if (version > migrations.length) {
@@ -113,14 +148,24 @@ export function fromStored(
     );
     throw retryAfterDeploy(error);
   }
+  if (!format) return old;
+  const migrated = (value: unknown): unknown => {
+    for (const migrate of migrations.slice(version)) {
+      value = migrate(value);
+      refusePromises(value);
+      if (value === undefined) warnOfRow(logger, row, "empty");
+    }
+    return value;
+  };
   try {
-    let value = old;
-    for (const migrate of migrations.slice(version)) value = migrate(value);
-    if (!format) return value;
-    const output = stableOutput(codec, format, value);
-    // A read stores nothing, so a random default would change at each load.
-    if (isSame(codec, output, format.parse(value))) return output;
-    throw new TypeError("its schema returns another value at each read");
+    const output = readOutput(codec, format, migrated(old));
+    const isRandom = version < migrations.length && seemsRandom(format, () => {
+      // A migration may have changed its argument.
+      const [, copy] = partsOf(what, decodeExact(codec, bytes.slice()));
+      return isSame(codec, output, format.parse(migrated(copy), true));
+    });
+    if (isRandom) warnOfRow(logger, row, "random");
+    return output;
   } catch (cause) {
     throw new UnreadableRowError(
       `${what}: ${
@@ -131,13 +176,33 @@ export function fromStored(
   }
 }
 
+/** A schema takes a promise for an empty object, and fills that with its defaults. */
+function refusePromises(result: unknown): void {
+  const parts = new Set([result]);
+  for (const part of parts) {
+    mapParts(part, (inner) => typeof inner === "object" && parts.add(inner));
+  }
+  const promises = [...parts].filter(isThenable);
+  if (promises.length === 0) return;
+  for (const promise of promises) promise.then(undefined, () => {});
+  throw new TypeError(
+    "a migration has returned a promise, but must not be async",
+  );
+}
+
+/** Returns the output of a schema for a read. That stores nothing, so a random default would change at each load. */
+function readOutput(codec: Codec, format: RowFormat, value: unknown): unknown {
+  const output = stableOutput(codec, format, format.parse(value, true));
+  if (isSame(codec, output, format.parse(value, true))) return output;
+  throw new TypeError("its schema returns another value at each read");
+}
+
 /** Returns the output of a schema. Methods set what they have read, so the schema must leave that output as it is. */
 function stableOutput(
   codec: Codec,
   format: RowFormat,
-  value: unknown,
+  output: unknown,
 ): unknown {
-  const output = format.parse(value);
   const why =
     "its schema must accept its own output unchanged, so transform the value in a method or a migration";
   try {

@@ -1,0 +1,222 @@
+/** What `set` accepts, `get` returns: for random schemas of Zod, Valibot and ArkType. */
+import { msgpackr } from "@devts/protocol/msgpackr";
+import { assert, assertEquals, assertThrows } from "@std/assert";
+import { type Type, type } from "arktype";
+import fc from "fast-check";
+import * as v from "valibot";
+import { z } from "zod";
+import { KeyStore } from "../../../node/objects/owner/store/key_store.ts";
+import { WriteNumbers } from "../../../node/objects/replication/write_numbers.ts";
+import { isRecord, mapParts } from "../../../node/wire/parts.ts";
+import { testSeeds } from "../../../tests/harness/seeds.ts";
+import { DefinedObject } from "./defined_object.ts";
+import type { RowSchemas } from "./row_types.ts";
+import { rowsOf } from "./rows.ts";
+
+/** The same schema in each library, and values that fit it. */
+type Shape = readonly [z.ZodType, v.GenericSchema, Type, fc.Arbitrary<unknown>];
+
+const NONE = fc.constant(undefined);
+const LEAVES = fc.constantFrom<Shape>(
+  [
+    z.string().trim(),
+    v.pipe(v.string(), v.trim()),
+    type("string.trim"),
+    fc.string().map((text) => ` ${text}`),
+  ],
+  [
+    z.number(),
+    v.number(),
+    type("number"),
+    fc.double({ noNaN: true, noDefaultInfinity: true }),
+  ],
+  [z.bigint(), v.bigint(), type("bigint"), fc.bigInt(-(2n ** 62n), 2n ** 62n)],
+  [z.date(), v.date(), type("Date"), fc.date({ noInvalidDate: true })],
+  [
+    z.instanceof(Uint8Array),
+    v.instance(Uint8Array),
+    type.instanceOf(Uint8Array),
+    fc.uint8Array(),
+  ],
+  [
+    z.set(z.unknown()),
+    v.set(v.unknown()),
+    type("Set"),
+    fc.array(fc.oneof(NONE, fc.nat())).map((all) => new Set(all)),
+  ],
+  [
+    z.unknown(),
+    v.unknown(),
+    type("unknown"),
+    fc.constantFrom(undefined, null, { a: undefined }),
+  ],
+  [
+    z.string().or(z.undefined()),
+    v.undefinedable(v.string()),
+    type("string | undefined"),
+    fc.oneof(NONE, fc.string()),
+  ],
+);
+
+function objectsOf(parts: fc.Arbitrary<Shape>): fc.Arbitrary<Shape> {
+  return fc.tuple(parts, parts).map(([a, b]): Shape => [
+    z.object({ a: a[0], b: b[0].optional(), c: z.number().default(1) }),
+    v.object({ a: a[1], b: v.optional(b[1]), c: v.optional(v.number(), 1) }),
+    type({ a: a[2], "b?": b[2], c: "number = 1" }),
+    fc.record({ a: a[3], b: b[3], c: fc.nat() }, {
+      requiredKeys: ["a"],
+      noNullPrototype: true,
+    }),
+  ]);
+}
+
+function shapes(depth: number): fc.Arbitrary<Shape> {
+  if (depth === 0) return LEAVES;
+  const parts = shapes(depth - 1);
+  const arrays = parts.map((
+    [zod, valibot, ark, values],
+  ): Shape => [
+    z.array(zod),
+    v.array(valibot),
+    ark.array(),
+    fc.array(values, { maxLength: 3 }),
+  ]);
+  return fc.oneof(LEAVES, objectsOf(parts), arrays);
+}
+
+/** Returns a store with the row "row", in which an earlier class may have stored a value. */
+function storeOf(
+  row: RowSchemas[string],
+  old?: unknown,
+): { store: KeyStore; warnings: string[] } {
+  const warnings: string[] = [];
+  const warn = (line: string): void => void warnings.push(line);
+  const codec = msgpackr();
+  const store = new KeyStore(
+    {
+      title: "Cart",
+      change: () => true,
+      setAlarm() {},
+      committed: () => Promise.resolve(true),
+    },
+    {
+      codec,
+      maxRow: 1e6,
+      numbers: new WriteNumbers(1, { now: 0 }),
+      logger: { debug() {}, info() {}, warn, error: warn },
+    },
+    { rows: rowsOf(DefinedObject.withRows({ row })), run: (_, code) => code() },
+  );
+  if (old !== undefined) store.restore("row", codec.encode(old));
+  return { store, warnings };
+}
+
+/** Leaves out the properties that are `undefined`, which read the same as missing ones. */
+function defined(value: unknown): unknown {
+  const copy = mapParts(value, defined);
+  return isRecord(copy)
+    ? Object.fromEntries(
+      Object.entries(copy).filter(([, part]) => part !== undefined),
+    )
+    : copy;
+}
+
+testSeeds(
+  "get returns the output of the schema, and set takes that again",
+  1,
+  (seed) => {
+    const cases = objectsOf(shapes(2)).chain(([zod, valibot, ark, values]) =>
+      fc.array(values, { minLength: 3, maxLength: 3 }).map((all) => ({
+        schemas: () => [zod, valibot, ark] as const,
+        all,
+      }))
+    );
+    fc.assert(
+      fc.property(cases, fc.boolean(), ({ schemas, all }, hasVersion) => {
+        for (const schema of schemas()) {
+          const { store, warnings } = storeOf({
+            schema,
+            migrations: hasVersion ? [String] : [],
+          });
+          for (const value of all) {
+            const expected = defined(schemas()[0].parse(value));
+            store.set("row", value);
+            assertEquals(defined(store.get("row")), expected);
+            store.set("row", { ...store.get<object>("row") });
+            assertEquals(defined(store.get("row")), expected);
+          }
+          assertEquals(warnings, []);
+        }
+      }),
+      { seed, numRuns: 60 },
+    );
+  },
+);
+
+Deno.test("set refuses a value that get would refuse, and the old one stays", () => {
+  const { store } = storeOf(
+    z.looseObject({}).refine((all) => Object.keys(all).length > 0),
+    { a: 1 },
+  );
+  assertThrows(
+    () => store.set("row", { a: undefined }),
+    TypeError,
+    "a read would refuse",
+  );
+  assertEquals(store.get("row"), { a: 1 });
+});
+
+Deno.test("a missing property is still refused by set, and by get unless it may be undefined", () => {
+  const { store } = storeOf(v.object({ a: v.number(), b: v.unknown() }), {});
+  assertThrows(() => store.get("row"), TypeError, '"a"');
+  assertThrows(() => store.set("row", { a: 1 }), TypeError, '"b"');
+});
+
+Deno.test("set warns if a default will replace undefined", () => {
+  const { store, warnings } = storeOf(type({ a: "number | undefined = 1" }));
+  store.set("row", { a: undefined });
+  assert(warnings.join().includes("another value than was set"));
+});
+
+Deno.test("a promise in the result of any migration is refused", () => {
+  const schema = z.object({ lines: z.array(z.object({})).default([]) });
+  const fail = (): Promise<never> => Promise.reject(new Error("late"));
+  for (
+    const migrations of [[fail], [fail, (old: object) => ({ ...old })], [
+      () => ({ lines: [fail(), fail()] }),
+    ]]
+  ) {
+    const { store } = storeOf({ schema, migrations }, {});
+    assertThrows(() => store.get("row"), TypeError, "must not be async");
+  }
+});
+
+Deno.test("a doubtful migration warns, and one that changes its argument does not", () => {
+  const schema = z.object({ n: z.number() }).default({ n: 0 });
+  let last = 0;
+  for (
+    const [migrate, n, texts] of [
+      [() => ({ n: ++last }), 1, ["at each read"]],
+      [() => {}, 0, ["returned undefined"]],
+      [(old: { n: number }) => Object.assign(old, { n: old.n * 100 }), 400, []],
+    ] as const
+  ) {
+    const { store, warnings } = storeOf({ schema, migrations: [migrate] }, {
+      n: 4,
+    });
+    assertEquals(store.get("row"), { n });
+    assertEquals(warnings.length, texts.length);
+    assert(texts.every((text) => warnings.join().includes(text)));
+  }
+});
+
+Deno.test("a refinement of Zod that throws is not called asynchronous", () => {
+  const set = (check: (text: string) => unknown) => (): void =>
+    storeOf(z.string().refine(check)).store.set("row", "a");
+  assertThrows(
+    set((text) => new URL(text)),
+    TypeError,
+    "has thrown: Invalid URL",
+  );
+  assertThrows(set(() => Promise.resolve(true)), TypeError, "is asynchronous");
+});
