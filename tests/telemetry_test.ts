@@ -119,6 +119,15 @@ Deno.test("telemetry() joins the spans of all nodes, and measures times", async 
   ];
   assertEquals([steps.length, new Set(steps).size], [3, 1], paths.join("\n"));
 
+  for (const child of ["process Shelf.take", "process labels", "step book"]) {
+    assert(
+      paths.some((path) =>
+        path.startsWith(child) && path.endsWith("start shipping")
+      ),
+      paths.join("\n"),
+    );
+  }
+
   const sale = "request order < process billing of sales < publish sales";
   assert(paths.includes(sale), paths.join("\n"));
 

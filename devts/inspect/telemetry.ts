@@ -261,6 +261,7 @@ export function telemetry(api: TelemetryApi): Middleware {
       api.propagation.inject(api.context.active(), headers, SETTER);
       return joined(headers);
     },
+    within: (trace, work) => api.context.with(contextIn(split(trace)), work),
     resume(trace, name, work, id, step, details = {}) {
       const { consumer } = details;
       const more = {

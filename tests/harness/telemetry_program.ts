@@ -100,6 +100,26 @@ shop.use("checkout", workflow(run, stored));
 const checkout = till.use("checkout", workflow(run, { voters }));
 await checkout.result(await checkout.start());
 
+class Shelf extends KeyedObject {
+  take(): void {}
+}
+const shelves = shop.use("shelves", objects(Shelf, stored));
+const labels = shop.use("labels", jobs<null>(stored));
+labels.work(() => {});
+const courier = shop.use(
+  "courier",
+  workflow((step, _: null) => step.do("book", () => {}), stored),
+);
+const shipping = shop.use(
+  "shipping",
+  workflow(async (step, _: null) => {
+    await step.call("take", shelves.get("tea"), "take");
+    await step.call("label", labels, null);
+    await step.call("ship", courier, null);
+  }, stored),
+);
+await shipping.result(await shipping.start(null));
+
 await shop.use("sales", topic(stored)).publish("tea");
 await new Promise((resolve) =>
   till.use("sales", topic({ voters })).consume(

@@ -157,6 +157,13 @@ export class Children {
   }
 
   #start(call: ChildCall): boolean {
+    const { tracer } = this.#context;
+    return tracer
+      ? tracer.within(this.#run.origin.trace, () => this.#post(call))
+      : this.#post(call);
+  }
+
+  #post(call: ChildCall): boolean {
     const { name, random, wallClock } = this.#context.scope;
     const { id, origin: { nonce, line }, store, outbox } = this.#run;
     const { to, timeout } = call.request;
