@@ -1,6 +1,9 @@
 /** Reads the arguments of a command line. */
 import { quoted } from "@devts/node/internal";
 import { parseArgs } from "@std/cli/parse-args";
+import { UsageError } from "../admin/usage_error.ts";
+
+export { UsageError };
 
 /** The options that have a value, with what a shell completes: files, these words, or nothing. */
 export const OPTIONS: ReadonlyMap<string, "files" | readonly string[]> =
@@ -43,9 +46,6 @@ export const FLAGS: readonly string[] = [
 const VALUE = /^-(?:\.?\d|[\w-]{42}$)/;
 /** Stands in front of such values while options are parsed. No argument can contain it. */
 const MARK = "\0";
-
-/** Thrown for a wrong command line. The message contains a correction. */
-export class UsageError extends Error {}
 
 /** The arguments of a command. */
 export interface Arguments {

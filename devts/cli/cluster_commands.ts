@@ -24,7 +24,8 @@ import { freezesOf } from "./freezes.ts";
 import { readInput } from "./input.ts";
 import { FIND_COMMAND } from "./find.ts";
 import { JOB_COMMANDS } from "./jobs.ts";
-import { readValue, writeMap } from "./map_file.ts";
+import { readValue, writeMap } from "../admin/map_file.ts";
+import { eventDataOf, parseJson } from "../admin/typed_data.ts";
 import { OBJECT_COMMANDS } from "./objects.ts";
 import { jsonOf, printJson, printTable, showProgress } from "./output.ts";
 import { printEach } from "./print_each.ts";
@@ -36,7 +37,7 @@ import { FEATURE_COMMANDS } from "./stored_features.ts";
 import { STUCK_COMMANDS } from "./stuck.ts";
 import { TOPIC_COMMANDS } from "./topics.ts";
 import { warnOfIgnored } from "./surplus_options.ts";
-import { eventDataOf, parseJson, readData } from "./values.ts";
+import { readData } from "./values.ts";
 import { WORKFLOW_COMMANDS } from "./workflows.ts";
 
 const COMMANDS: readonly SessionCommand[] = [

@@ -3,6 +3,7 @@
 /** The command `devts find`, which searches all features for a text, or one feature by its labels. */
 import { printable, quoted, reasonOf } from "@devts/node/internal";
 import { AdminClient, LabelClient } from "@devts/node/objects/internal";
+import { labelsIn, labelsText } from "../admin/typed_labels.ts";
 import {
   describeGap,
   failedLabelsIn,
@@ -65,22 +66,6 @@ async function find(session: Session): Promise<void> {
   throw new Error(
     printable(`The search is incomplete: ${gaps.map(describeGap).join("; ")}`),
   );
-}
-
-function labelsIn(pairs: readonly string[]): Record<string, string | true> {
-  const labels = new Map<string, string | true>();
-  for (const pair of pairs) {
-    const [, name, value = ""] = /^([^=]+)=(.*)$/s.exec(pair) ?? [];
-    if (name === undefined || labels.has(name)) {
-      throw new UsageError(
-        `Cannot search for ${
-          quoted(pair)
-        }: pass each label once, as LABEL=VALUE, and put a text with spaces in quotes`,
-      );
-    }
-    labels.set(name, pair === "$error=true" || value);
-  }
-  return Object.fromEntries(labels);
 }
 
 async function findIn(
@@ -178,9 +163,6 @@ function printMatches(items: readonly Match[]): void {
     feature: ({ feature }) => feature,
     "key or id": ({ key }) => key,
     state: ({ state }) => state ?? "",
-    labels: ({ labels }) =>
-      Object.entries(labels).map(([name, value]) =>
-        `${name}=${JSON.stringify(value)}`
-      ).join(" "),
+    labels: ({ labels }) => labelsText(labels),
   });
 }

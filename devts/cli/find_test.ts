@@ -19,7 +19,7 @@ import { memoryStorage } from "@devts/devts/storage";
 import { topic } from "@devts/devts/topics";
 import { workflow } from "@devts/devts/workflows";
 import { createServer } from "node:http";
-import { once } from "node:events";
+import { getEventListeners, once } from "node:events";
 import { eventually } from "../../node/tests/_support.ts";
 import { run } from "./_run.ts";
 
@@ -127,6 +127,20 @@ Deno.test("objects, runs and jobs can be found", async (test) => {
       () => search(other, "o1", { signal: AbortSignal.abort() }),
       DOMException,
     );
+  });
+
+  await test.step("a further search leaves nothing on its node or its signal", async () => {
+    const { signal } = new AbortController();
+    // A node remembers the name of each feature that it has used.
+    other.use = () => {
+      throw new Error("the search uses a feature");
+    };
+    try {
+      await search(other, "o1", { signal });
+    } finally {
+      Reflect.deleteProperty(other, "use");
+    }
+    assertEquals(getEventListeners(signal, "abort"), []);
   });
 
   await test.step("`find` prints them, and explains mistakes", async () => {

@@ -6,13 +6,14 @@ import {
   assertThrows,
 } from "@std/assert";
 import { createNode } from "@devts/devts";
+import { jobs } from "@devts/devts/jobs";
 import { KeyedObject, objects } from "@devts/node/objects";
 import { memoryStorage } from "@devts/node/storage";
 import { natsRouter } from "@devts/routing/nats";
 import { NatsServer, SERVER } from "../../routing/nats/_nats_server.ts";
 import { run } from "./_run.ts";
 import { UsageError } from "./arguments.ts";
-import { dataOf, eventDataOf } from "./values.ts";
+import { dataOf, eventDataOf } from "../admin/typed_data.ts";
 
 class Room extends KeyedObject {
   fill(from: number, count: number): void {
@@ -151,4 +152,27 @@ Deno.test("no error prints the password of a URL in the wrong place", async () =
     assertStringIncludes(errors, "://app:***@127.0.0.1:0");
     assert(!/hun|er2/.test(errors), errors);
   }
+});
+
+Deno.test("JSON in a Markdown fence stays a string, with a warning", async () => {
+  await using node = createNode({
+    cluster: "shop",
+    storage: memoryStorage(),
+    logLevel: "none",
+  });
+  const mails = node.use("mails", jobs());
+  await node.start({ listen: "tcp://127.0.0.1:0" });
+  const join = ["--join", node.addresses[0] ?? "", "--cluster", "shop"];
+  const text = '```json\r\n{"to":"ada"}\r\n```';
+  const { errors } = await run(
+    "jobs",
+    "add",
+    "mails",
+    text,
+    "--id",
+    "a",
+    ...join,
+  );
+  assertStringIncludes(errors, "remove the fence");
+  assertEquals((await mails.get("a"))?.data, text);
 });

@@ -4,7 +4,8 @@ import fc from "fast-check";
 import { testSeeds } from "../../tests/harness/seeds.ts";
 import { UsageError } from "./arguments.ts";
 import { decodeInput } from "./input.ts";
-import { dataOf, eventDataOf } from "./values.ts";
+import { dataOf, eventDataOf, jsonDataOf } from "../admin/typed_data.ts";
+import { textOf } from "./values.ts";
 
 const CASES = 500;
 const PARSERS = fc.constantFrom(dataOf, eventDataOf);
@@ -112,3 +113,25 @@ Deno.test("data that would arrive as something else is refused with the reason",
     ] as const
   ) assertThrows(() => decodeInput(bytes, "it"), UsageError, why);
 });
+
+testSeeds(
+  "the dashboard and the commands keep all digits, and read what is printed",
+  1,
+  (seed) => {
+    const values = fc.oneof(
+      RECORDS,
+      fc.bigInt(),
+      fc.uint8Array(),
+      fc.date({ noInvalidDate: true }),
+    );
+    fc.assert(
+      fc.property(fc.bigInt(), values, (id, value) => {
+        for (const parse of [dataOf, jsonDataOf]) {
+          assertEquals(String(parse(`[${id}]`)), String(id));
+          assertEquals(parse(textOf(value)), value);
+        }
+      }),
+      { seed, numRuns: CASES },
+    );
+  },
+);

@@ -258,6 +258,42 @@ Deno.test("the routes of features", async (test) => {
     }
   });
 
+  await test.step("redact learns the name of a step", async () => {
+    const [, body] = await request("ui.run?name=checkout&id=o1", {
+      credential,
+      redact: (_, value, { step }) => step ? `in ${step}` : value,
+    });
+    const { steps, input }: Answers["ui.run"] = JSON.parse(body);
+    assertEquals([steps[0]?.result, steps[2]?.error?.message], [
+      '"in look"',
+      "in mail",
+    ]);
+    assertMatch(input, /Oslo/);
+  });
+
+  await test.step("the search box takes what `devts find` takes or prints", async () => {
+    for (
+      const [filter, expected, why] of [
+        [`email="${EMAIL}" size=1`, "checkout,orders", /more matches/],
+        ["orders size=1", "orders", /more matches/],
+        ["size=1 state=failed", "checkout", /^$/],
+        ['"w1"', "checkout", /^$/],
+        [`email=${EMAIL} size=2`, "", /was for email=.* size="2"\.$/],
+        ["size=1 size=2", "", /each label once/],
+      ] as const
+    ) {
+      const { items, note = "" } = await read(
+        "ui.matches",
+        `${new URLSearchParams({ filter })}`,
+      );
+      assertEquals(
+        [...new Set(items.map((one) => one.feature))].join(),
+        expected,
+      );
+      assertMatch(note, why);
+    }
+  });
+
   await test.step("sessions stay secret", async () => {
     for (const route of ["ui.objects", "ui.object"]) {
       assertEquals(
@@ -340,6 +376,11 @@ Deno.test("the routes of features", async (test) => {
     assertEquals(await pause({ "x-devts": "" }), [403, false]);
     assertEquals(await pause({ "sec-fetch-site": "same-site" }), [403, false]);
     assertEquals(await pause({ origin: "http://other.example" }), [403, false]);
+    const [status, why] = await request("ui.action", { credential }, {
+      ...post("jobs pause", "mails"),
+      headers: { ...HEADERS, origin: "http://localhost:8080" },
+    });
+    assertEquals([status, why.includes("with its port")], [403, true]);
     assertEquals(await pause({ origin: "null" }), [403, false]);
     assertEquals(await pause({ origin: new URL(page.url).origin }), [
       200,
@@ -362,6 +403,11 @@ Deno.test("the routes of features", async (test) => {
 
     await act("workflows send", "checkout", "w1", "go", '"Oslo"');
     assertMatch(JSON.stringify(await wait(checkout.result("w1"))), /Oslo/);
+    await act("workflows send", "checkout", "w5", "go", "1234567890123456789");
+    assertMatch(
+      JSON.stringify(await wait(checkout.result("w5"))),
+      /1234567890123456789/,
+    );
     await act("workflows cancel", "checkout", "w2");
     await assertRejects(() => wait(checkout.result("w2")), Error, "cancel");
     await act("workflows remove", "checkout", "w3");
@@ -458,6 +504,7 @@ Deno.test("the routes of features", async (test) => {
 
   await test.step("malformed actions are refused", async () => {
     assertEquals(await act("toString"), 400);
+    assertEquals(await act("jobs retry-all", "mails", "o1", "o2"), 400);
     assertEquals(await act("topics discard", "sales", "audit"), 400);
     assertEquals(await act("topics discard", "sales", "audit", "-1"), 400);
     assertEquals(await act("topics retry", "sales", "adit"), 404);

@@ -200,7 +200,7 @@ function changeRefusal(
   if (header === "retry") return hasHeader ? null : needsCredential(guarded);
   if (hasHeader && !isForeign(request)) return null;
   const why =
-    "Refused: the request comes from another origin. A proxy must pass on the Host header, or set X-Forwarded-Host.\n";
+    "Refused: the request comes from another origin. A proxy must pass on the Host header with its port, or set X-Forwarded-Host to that. In nginx, use $http_host: $host lacks the port.\n";
   return text(why, "text/plain", 403);
 }
 

@@ -18,6 +18,7 @@ import {
   SearchError,
   whyNoLabel,
 } from "@devts/node/objects/internal";
+import type { Selection } from "../admin/typed_labels.ts";
 import {
   checkChoice,
   checkCount,
@@ -62,10 +63,20 @@ const UNSEARCHED = /\/(?:topic|counts|alone [^/]+)$/;
  *
  * @returns Rejects with a {@linkcode SearchError} if matches could be missing, unless `partial` is true.
  */
-export async function search<E extends object>(
+export function search<E extends object>(
   node: Node<E>,
   text: string,
   options: SearchOptions = {},
+): Promise<SearchResult> {
+  return searchWith(node, text, null, options);
+}
+
+/** As {@linkcode search}. In a feature where no label has the text, it also finds the keys of a selection. */
+export async function searchWith<E extends object>(
+  node: Node<E>,
+  text: string,
+  selection: Selection | null,
+  options: SearchOptions,
 ): Promise<SearchResult> {
   checkOptionNames(WHAT, options, OPTIONS);
   const { limit = 20, partial = false, timeout = 30_000 } = options;
@@ -75,7 +86,7 @@ export async function search<E extends object>(
   checkNumber(`${WHAT}: timeout`, timeout, 1, 2 ** 31 - 1, " of ms");
   checkChoice(`${WHAT}: partial`, partial, [true, false]);
   const late = new AbortController();
-  const signal = AbortSignal.any([late.signal, options.signal ?? late.signal]);
+  const { signal } = late;
   const gaps = new Map<string, string>();
   // A search asks for features, then keys, then labels. A server that hangs in one stage must leave time for the next.
   const patience = partial ? Math.ceil(timeout / 3) : timeout;
@@ -87,16 +98,24 @@ export async function search<E extends object>(
     timeout,
     () => late.abort(new Error(`a server has not answered in ${timeout} ms`)),
   );
+  // Node.js would keep a part of `AbortSignal.any` for as long as the caller's signal lives.
+  const abort = (): void => late.abort(options.signal?.reason);
+  options.signal?.addEventListener("abort", abort);
+  if (options.signal?.aborted) abort();
   const result = await new Search({
     admin,
     labels,
     text,
+    selection,
     limit,
     partial,
     patience,
     signal,
     gaps,
-  }).run().finally(cancel);
+  }).run().finally(() => {
+    cancel();
+    options.signal?.removeEventListener("abort", abort);
+  });
   // This ends the requests for which the search has not waited.
   late.abort();
   options.signal?.throwIfAborted();
@@ -157,10 +176,21 @@ export function matchOf(place: Place, { key, labels }: Found): Match {
   return { ...place, key, labels: own, state: String(state) };
 }
 
+function canMatch(
+  { feature, where }: Selection,
+  { name }: LabelledFeature,
+): boolean {
+  return (feature ?? name) === name &&
+    Object.entries(where).every(([label, value]) =>
+      value === true || !whyNoLabel(label, value)
+    );
+}
+
 interface SearchContext {
   readonly admin: AdminClient;
   readonly labels: LabelClient;
   readonly text: string;
+  readonly selection: Selection | null;
   readonly limit: number;
   readonly partial: boolean;
   /** Time for which it waits for a key before it turns to the labels, in ms. */
@@ -244,7 +274,7 @@ class Search {
 
   /** Returns the newest keys with the text in a label: more than `limit`, if there are that many. */
   async #byLabel(feature: LabelledFeature): Promise<Found[]> {
-    const { labels, text, limit, partial } = this.#context;
+    const { labels, text, selection, limit, partial } = this.#context;
     const options = { limit: limit + 1, partial };
     const [, name = "", value = ""] = /^(\w+)=(.*)$/s.exec(text) ?? [];
     const pages = await Promise.all([
@@ -260,7 +290,11 @@ class Search {
     if (pages[0].isPartial) {
       this.#note(feature.name, "the servers are still relabelling it");
     }
-    return pages.flatMap(({ items }) => items).sort((a, b) => b.time - a.time);
+    const found = pages.flatMap(({ items }) => items);
+    if (found.length === 0 && selection && canMatch(selection, feature)) {
+      return [...(await labels.find(feature, selection.where, options)).items];
+    }
+    return found.sort((a, b) => b.time - a.time);
   }
 
   async #noteFailed(feature: LabelledFeature): Promise<void> {

@@ -15,6 +15,7 @@ import {
 } from "../../admin/actions.ts";
 import { numberOf, Refusal, type Source, TIMEOUT } from "./source.ts";
 import { openConsumer } from "./topics.ts";
+import { jsonDataOf } from "../../admin/typed_data.ts";
 
 /** Time limit of an action that changes all jobs of a state, in ms. */
 const BULK_TIMEOUT = 3_600_000;
@@ -61,7 +62,7 @@ const PERFORM: Readonly<Record<ActionName, Perform>> = {
     name,
     json,
   ) {
-    const data = json === "" ? undefined : parsed(json, "the data");
+    const data = json === "" ? undefined : jsonDataOf(json);
     // A message to a missing run would wait for one that never starts.
     const run = await workflows.ask("show", {
       workflow,
@@ -84,7 +85,7 @@ export async function act(
   who: string,
 ): Promise<string> {
   const { action, args: given, isForced } = propertiesOf(
-    parsed(body, "the request"),
+    requestOf(body),
   );
   if (!isAction(action) || !Array.isArray(given)) {
     throw new TypeError("there is no such action");
@@ -160,13 +161,11 @@ function isAction(name: unknown): name is ActionName {
   return typeof name === "string" && Object.hasOwn(ACTIONS, name);
 }
 
-function parsed(json: string, what: string): unknown {
+function requestOf(body: string): unknown {
   try {
-    return JSON.parse(json);
+    return JSON.parse(body);
   } catch {
-    throw new TypeError(
-      `${what} is no valid JSON; a string needs double quotes`,
-    );
+    throw new TypeError("the request is no valid JSON");
   }
 }
 

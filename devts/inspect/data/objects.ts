@@ -9,7 +9,8 @@ import {
   type WaitingItem,
 } from "@devts/node/objects/internal";
 import { PAGE, type Page, type Query, Refusal, type Source } from "./source.ts";
-import { PARTIAL, whereOf } from "./search.ts";
+import { whereOf } from "../../admin/typed_labels.ts";
+import { PARTIAL } from "./search.ts";
 import type { ShownLabels } from "./values.ts";
 
 /** Number of rows on a page. */

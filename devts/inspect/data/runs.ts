@@ -12,7 +12,8 @@ import {
   type Source,
   TIMEOUT,
 } from "./source.ts";
-import { PARTIAL, whereOf } from "./search.ts";
+import { whereOf } from "../../admin/typed_labels.ts";
+import { PARTIAL } from "./search.ts";
 import { FULL, type ShownLabels } from "./values.ts";
 
 /** Number of runs in the list that needs no credential, and of steps on a timeline. */
@@ -144,11 +145,14 @@ async function read(
     input: values.ofJson("input", view.input, FULL),
     result: values.ofJson("result", view.result, FULL),
     ...view.progress && { progress: values.ofJson("progress", view.progress) },
-    steps: view.steps.map((step) => ({
-      ...step,
-      result: values.ofJson("result", step.result),
-      error: errorOf(source, name, step.error),
-    })),
+    steps: view.steps.map((step) => {
+      const own = step.name.replace(/#\d+$/, "");
+      return {
+        ...step,
+        result: source.values(name, own).ofJson("result", step.result),
+        error: errorOf(source, name, step.error, own),
+      };
+    }),
   };
 }
 
@@ -167,9 +171,10 @@ function errorOf(
   source: Source,
   workflow: string,
   error: RunSummary["error"],
+  step?: string,
 ): RunSummary["error"] {
   if (!error || !source.redact) return error;
-  const values = source.values(workflow);
+  const values = source.values(workflow, step);
   return {
     name: error.name,
     message: values.text("error", error.message),

@@ -1,7 +1,12 @@
 /** Searches all features for the dashboard. */
-import { quoted } from "@devts/node/internal";
-import { describeGap, search } from "../../search/search.ts";
-import type { Match } from "../../search/types.ts";
+import { quoted, reasonOf } from "@devts/node/internal";
+import {
+  labelsText,
+  searchOf,
+  type Selection,
+} from "../../admin/typed_labels.ts";
+import { describeGap, search, searchWith } from "../../search/search.ts";
+import type { Match, SearchResult } from "../../search/types.ts";
 import { PAGE, type Page, type Query, type Source, TIMEOUT } from "./source.ts";
 import type { ShownLabels } from "./values.ts";
 
@@ -16,9 +21,9 @@ export async function matches(
   source: Source,
   { filter }: Query,
 ): Promise<Page<MatchLine>> {
-  const options = { limit: PAGE, timeout: TIMEOUT, partial: true };
-  const { items, truncated, gaps } = await search(source.node, filter, options);
+  const { items, truncated, gaps, hint } = await searchTyped(source, filter);
   const notes = [
+    ...hint && items.length === 0 ? [hint] : [],
     ...truncated.map((name) =>
       `${quoted(name)} has more matches: filter its page by the label.`
     ),
@@ -34,19 +39,30 @@ export async function matches(
   };
 }
 
-/**
- * Reads a filter such as `customer=Ada Lovelace state=open`.
- *
- * @throws {TypeError} If it has another form, or a label twice.
- */
-export function whereOf(filter: string): Record<string, string | true> {
-  const labels = new Map<string, string | true>();
-  for (const pair of filter.split(/ (?=[^\s=]+=)/).filter(Boolean)) {
-    const [, name, value = ""] = /^([^=]+)=(.*)$/s.exec(pair) ?? [];
-    if (name === undefined || labels.has(name)) {
-      throw new TypeError("name each label once, as label=value");
-    }
-    labels.set(name.trim(), pair === "$error=true" || value.trim());
+/** Any text can be a key or the value of a label, so the exact text is always searched for. */
+async function searchTyped(
+  { node }: Source,
+  text: string,
+): Promise<SearchResult & { readonly hint?: string }> {
+  const options = { limit: PAGE, timeout: TIMEOUT, partial: true };
+  let meant: Selection | string;
+  try {
+    meant = searchOf(text);
+  } catch (error) {
+    return {
+      ...await search(node, text, options),
+      hint: `${reasonOf(error)}.`,
+    };
   }
-  return Object.fromEntries(labels);
+  if (typeof meant === "string") {
+    const exact = await search(node, text, options);
+    return exact.items.length > 0 || meant === text
+      ? exact
+      : await search(node, meant, options);
+  }
+  const place = meant.feature ? ` in the feature ${quoted(meant.feature)}` : "";
+  return {
+    ...await searchWith(node, text, meant, options),
+    hint: `The search was for ${labelsText(meant.where)}${place}.`,
+  };
 }

@@ -54,8 +54,11 @@ export class Source {
     this.redact = redact;
   }
 
-  values(feature: string): Values {
-    return new Values(feature, this.redact);
+  values(feature: string, step?: string): Values {
+    return new Values(
+      { feature, ...step !== undefined && { step } },
+      this.redact,
+    );
   }
 
   async admin(): Promise<AdminClient> {

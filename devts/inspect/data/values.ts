@@ -12,6 +12,8 @@ const HIDDEN = "(hidden)";
 export interface RedactContext {
   /** The name of its feature, as in `node.use`. It is empty for a line of the log. */
   readonly feature: string;
+  /** For the result or the error of a step, its name without a count such as `#2`. That of a `waitFor` names its message. */
+  readonly step?: string;
 }
 
 /**
@@ -36,9 +38,9 @@ export class Values {
   readonly #redact: Redact | undefined;
   readonly #context: RedactContext;
 
-  constructor(feature: string, redact: Redact | undefined) {
+  constructor(context: RedactContext, redact: Redact | undefined) {
     this.#redact = redact;
-    this.#context = { feature };
+    this.#context = context;
   }
 
   /** Returns a value as JSON of about `max` characters at most, or an empty string for `undefined`. */

@@ -1,6 +1,6 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { readValue, writeMap } from "./map_file.ts";
-import { parseJson } from "./values.ts";
+import { parseJson } from "./typed_data.ts";
 
 Deno.test("readValue() restores what writeMap() has written", () => {
   const entries = {
