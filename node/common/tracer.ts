@@ -35,7 +35,7 @@ export interface Tracer {
   /** Returns the current trace context as a string of at most {@linkcode MAX_TRACE} characters. */
   inject(): string | undefined;
   /** Runs work in the context that `inject` has returned, without a span of its own. */
-  within<T>(trace: string | undefined, work: () => T): T;
+  within?<T>(trace: string | undefined, work: () => T): T;
   /** Runs work in a child of the span whose context `inject` has returned, or else in a new trace. `step` names one of a workflow. */
   resume<T>(
     trace: string | undefined,

@@ -158,7 +158,7 @@ export class Children {
 
   #start(call: ChildCall): boolean {
     const { tracer } = this.#context;
-    return tracer
+    return tracer?.within
       ? tracer.within(this.#run.origin.trace, () => this.#post(call))
       : this.#post(call);
   }
