@@ -575,6 +575,7 @@ function nodeInternals(
     storage,
     voters,
     acceptLoss,
+    damagedFiles: new Map(),
     heapReserve: heapReserve ?? defaults.heapReserve,
     defaults,
     start: { isAlone: false, checks: new Set() },

@@ -3,14 +3,21 @@
  * runtimes; `deno task npm` has to come first.
  */
 import { DatabaseSync } from "node:sqlite";
-import { assert, assertEquals, assertMatch } from "@std/assert";
+import { assertEquals, assertMatch } from "@std/assert";
 import { ROOT } from "../tools/members.ts";
 import { PREVIOUS, sharedCheckoutOf } from "./harness/released.ts";
+import {
+  deno,
+  fileAlone,
+  type Runtime,
+  RUNTIMES,
+  Server,
+} from "./harness/sqlite_servers.ts";
+import { eventually } from "../node/tests/_support.ts";
 
-const PROGRAM =
-  new URL("harness/sqlite_server_program.ts", import.meta.url).pathname;
 /** It knows no lock file, so it can open a file that is in use. */
 const OLD = await sharedCheckoutOf("0.5.0");
+const WITHOUT_SUMS = await sharedCheckoutOf("0.7.0");
 const previous = await sharedCheckoutOf(PREVIOUS);
 const IN_USE = /^refused: Cannot \w+ \S+: another process has it open/;
 const NOT_OWN = /^refused: Cannot write \S+: another (process|server) has/;
@@ -24,88 +31,6 @@ for line in sys.stdin:
     tool.close()
     print("done")
 `;
-
-/** Returns the command that runs the program with a file. */
-type Runtime = (path: string) => readonly string[];
-
-function deno(root: URL, ...flags: string[]): string[] {
-  const config = new URL("deno.json", root).pathname;
-  return [Deno.execPath(), "run", "--no-check", "--no-prompt", ...flags]
-    .concat("--config", config, PROGRAM);
-}
-
-// The worker thread loads its module from this checkout.
-const fileAlone: Runtime = (path) =>
-  deno(ROOT, `--allow-read=${path},${ROOT.pathname}`, `--allow-write=${path}`);
-
-const RUNTIMES: Record<string, Runtime> = {
-  "deno": () => deno(ROOT, "-A"),
-  // It cannot ask the system for its locks, as on macOS.
-  "deno with few permissions": () => deno(ROOT, "-RW"),
-  ...Object.fromEntries(
-    Deno.env.get("RUNTIMES")?.split(",").map((
-      name,
-    ) => [name, () => [name, PROGRAM]]) ?? [],
-  ),
-};
-
-/** A process with the file open. */
-class Server {
-  readonly #child: Deno.ChildProcess;
-  readonly #input: WritableStreamDefaultWriter<Uint8Array>;
-  readonly #output: ReadableStreamDefaultReader<string>;
-  #text = "";
-  /** Its first line. */
-  state = "";
-
-  constructor([command = "", ...args]: readonly string[]) {
-    this.#child = new Deno.Command(command, {
-      args,
-      stdin: "piped",
-      stdout: "piped",
-    }).spawn();
-    this.#input = this.#child.stdin.getWriter();
-    this.#output = this.#child.stdout.pipeThrough(new TextDecoderStream())
-      .getReader();
-  }
-
-  async line(): Promise<string> {
-    while (!this.#text.includes("\n")) {
-      const { value } = await this.#output.read();
-      assert(value !== undefined, "The server has exited");
-      this.#text += value;
-    }
-    const [line = "", ...rest] = this.#text.split("\n");
-    this.#text = rest.join("\n");
-    return line;
-  }
-
-  async ask(command: string): Promise<string> {
-    await this.#input.write(new TextEncoder().encode(`${command}\n`));
-    return await this.line();
-  }
-
-  /** Lets it read files, which drops its locks on them, and pauses it before it can take them again. */
-  async dropLocks(ends: string): Promise<void> {
-    await this.ask(`read ${ends}`);
-    this.#child.kill("SIGSTOP");
-  }
-
-  resume(): void {
-    this.#child.kill("SIGCONT");
-  }
-
-  async kill(): Promise<void> {
-    try {
-      this.#child.kill("SIGKILL");
-    } catch {
-      // It has exited.
-    }
-    await this.#child.status;
-    await this.#output.cancel();
-    await this.#input.abort().catch(() => {});
-  }
-}
 
 /** A file in a folder of its own, and its servers. */
 class Site {
@@ -246,6 +171,30 @@ for (const [name, runtime] of Object.entries(RUNTIMES)) {
       assertMatch((await site.start()).state, IN_USE);
       assertEquals(await second.ask("set b"), "done");
       assertEquals(await site.keysAfterCrash(), ["a", "b"]);
+    },
+  });
+
+  Deno.test({
+    name:
+      `${name}: rows get checksums after an upgrade from 0.7.0, also after a rollback`,
+    ignore: WITHOUT_SUMS === null,
+    async fn() {
+      await using site = new Site(runtime);
+      for (const added of ["b", "c"]) {
+        const old = await site.start(() => deno(WITHOUT_SUMS ?? ROOT, "-A"));
+        assertEquals(await old.ask("change a"), "done");
+        assertEquals(await old.ask(`set ${added}`), "done");
+        await old.kill();
+        const upgraded = await site.start();
+        assertMatch(await upgraded.ask("keys"), /^a,b/);
+        await eventually(() => {
+          using tool = site.tool();
+          return !tool.prepare('SELECT 1 FROM "state:seats" WHERE sum IS NULL')
+            .get();
+        });
+        await upgraded.kill();
+      }
+      assertEquals(await site.keysAfterCrash(), ["a", "b", "c"]);
     },
   });
 

@@ -85,7 +85,7 @@ export interface NodeOptions {
   readonly voters?: readonly string[] | undefined;
   /**
    * With `sqlite()`: lets all features continue with the data that is left after a majority of the disks was
-   * lost. Set it for one start, as the last acknowledged writes may be gone.
+   * lost, or commits in a damaged write-ahead log. Set it for one start, as the last acknowledged writes may be gone.
    *
    * @default {false}
    */

@@ -5,6 +5,7 @@
 import type { Codec } from "@devts/protocol";
 import type { Clock } from "@devts/routing";
 import type { CallSite } from "../common/call_sites.ts";
+import { FILE_USERS } from "../common/damaged_files.ts";
 import { quoted } from "../common/options.ts";
 import { warnWithLine } from "./option_names.ts";
 import { type OpenCall, openCall } from "../common/watched_promise.ts";
@@ -401,7 +402,10 @@ class BehaviourScope extends Closable
   }
 
   get logger(): Logger {
-    return this.#logger ??= this.#makeLogger();
+    if (!this.#logger) {
+      FILE_USERS.set(this.#logger = this.#makeLogger(), this.node);
+    }
+    return this.#logger;
   }
 
   #makeLogger(): Logger {

@@ -1,4 +1,5 @@
 /** What the features of devts know of their node, beyond their scope. */
+import type { FileUser } from "../common/damaged_files.ts";
 import type { OptionDefaults } from "../common/defaults.ts";
 import type { Tracer } from "../common/tracer.ts";
 import type { KnockResult } from "../network/dialer.ts";
@@ -31,7 +32,7 @@ export interface StartFacts {
 }
 
 /** The node of a scope. */
-export interface NodeInternals {
+export interface NodeInternals extends FileUser {
   /** The options of the node that its features inherit. */
   readonly storage: Storage | undefined;
   readonly voters: readonly string[] | undefined;

@@ -12,6 +12,7 @@ import {
   withBackwardList,
 } from "./backward_lists.ts";
 import { CommitQueue } from "./commit_queue.ts";
+import { isDamage } from "./damage.ts";
 import { keyScanOf, setKeyScan } from "./key_scans.ts";
 import { packRows, unpackRows } from "./packed.ts";
 import { type Page, PendingRows } from "./pending_rows.ts";
@@ -29,6 +30,8 @@ const MAX_AGE = 60_000;
 const MAX_RECORD = 1_048_576;
 /** Number of rows of a checkpoint that a commit carries, beyond its own number of rows. */
 const SLICE = 1_024;
+/** Length of the records from which commits fail while damage blocks a checkpoint, in bytes. */
+const MAX_BLOCKED = 67_108_864;
 const NO_BYTES = new Uint8Array(0);
 
 /** A checkpoint in progress. */
@@ -59,6 +62,8 @@ export class JournaledTable implements RandomAccessTable {
   #isDue = false;
   #cancelTimer: (() => void) | null = null;
   #isClosed = false;
+  /** `true` once damage has failed a commit with rows of a checkpoint. Records are stored elsewhere, and may still work. */
+  #isBlocked = false;
   /** Commits that wait for the one before share the next record. */
   readonly #commits = new CommitQueue<readonly StoredRow[]>(
     (commits) => this.#store(commits.flat()),
@@ -96,7 +101,9 @@ export class JournaledTable implements RandomAccessTable {
       value: null,
     }));
     if (journal.#records.length + deleted.length > 0) {
-      await journal.#storeAll(deleted);
+      await journal.#storeAll(deleted).catch((error) => {
+        if (deleted.length > 0 || !isDamage(error)) throw error;
+      });
     }
     return journal;
   }
@@ -231,13 +238,20 @@ export class JournaledTable implements RandomAccessTable {
     const key = PREFIX + number;
     const record = isLong(rows) ? null : packRows([numberRow(number), ...rows]);
     if (record === null) return await this.#storeAll(rows);
-    const checkpoint = this.#checkpoint ??= this.#startIfDue();
+    const skips = this.#isBlocked && this.#length < MAX_BLOCKED;
+    const checkpoint = skips ? null : this.#checkpoint ??= this.#startIfDue();
     const count = SLICE + rows.length;
     const slice = checkpoint?.rows.next(checkpoint.after, count) ?? [];
     const isLast = checkpoint !== null && slice.length < count;
     const stored = isLast ? [...slice, ...endOf(checkpoint)] : [...slice];
     if (rows.length > 0) stored.push({ key, value: record });
-    if (stored.length > 0) await this.#table.commit(stored);
+    try {
+      if (stored.length > 0) await this.#table.commit(stored);
+    } catch (error) {
+      if (!checkpoint || this.#isBlocked || !isDamage(error)) throw error;
+      this.#isBlocked = true;
+      return await this.#store(rows);
+    }
     if (rows.length > 0) {
       this.#last = number;
       this.#records.push(key);
@@ -247,7 +261,7 @@ export class JournaledTable implements RandomAccessTable {
     }
     if (isLast) this.#endCheckpoint();
     else if (checkpoint) checkpoint.after = slice.at(-1)?.key;
-    if (this.#checkpoint || this.#isDue) this.#proceed();
+    if (!skips && (this.#checkpoint || this.#isDue)) this.#proceed();
   }
 
   /** Commits rows with a whole checkpoint. A replay of earlier records would undo them. */
@@ -286,6 +300,7 @@ export class JournaledTable implements RandomAccessTable {
 
   #endCheckpoint(): void {
     this.#checkpoint = null;
+    this.#isBlocked = false;
     this.#checkpoints++;
   }
 

@@ -4,6 +4,7 @@
  * @module
  */
 import { CallSite, see } from "../common/call_sites.ts";
+import { FILE_USERS, reportDamage } from "../common/damaged_files.ts";
 import { WatchedPromise } from "../common/watched_promise.ts";
 import { reasonOf } from "../errors.ts";
 import { withBackwardList } from "./backward_lists.ts";
@@ -13,6 +14,7 @@ import { CommitQueue } from "./commit_queue.ts";
 import { setKeyScan } from "./key_scans.ts";
 import { packRows, unpackRows } from "./packed.ts";
 import { type StorageSnapshot, withSnapshots } from "./snapshots.ts";
+import type { Failure } from "./sqlite_errors.ts";
 import { onCleanExit } from "./sqlite_exit.ts";
 import {
   type Answer,
@@ -20,6 +22,7 @@ import {
   fileKey,
   hasNamedWorkers,
   type Question,
+  SCAN_ID,
   SqliteDatabase,
   type TableName,
   WORKER_NAME,
@@ -72,6 +75,8 @@ export interface SqliteStorage extends Storage {
  *
  * - **Durability.** A commit resolves once it is on the disk (`fsync`). It survives a crash at
  *   any moment.
+ * - **Checksums.** A damaged row is an error, and a slow scan checks idle rows. If the log has lost
+ *   commits, the file opens only on a node with `acceptLoss`.
  * - **Group commit.** Commits that wait while a transaction runs share the next one.
  * - **Size.** If more than half of the file is free, further commits make it smaller. Files that
  *   version 0.1.0 created keep their size, and reuse the space.
@@ -149,7 +154,7 @@ class SqliteFile implements Catalog {
   readonly #openings = new Map<string, number>();
   /** Settles once the tables of a deleted feature are out of the way. */
   #detaching: Promise<unknown> | null = null;
-  readonly #thread = startThread();
+  readonly #thread = startThread((failure) => this.#scanFailed(failure));
   readonly #ignoreExit = onCleanExit(() => this.#recordExit());
   /** Resolves once the file is closed and may be opened again. */
   closing: Promise<void> | null = null;
@@ -162,6 +167,9 @@ class SqliteFile implements Catalog {
   #copying: Promise<unknown> = Promise.resolve();
   /** Number of the last snapshot. */
   #snapshots = 0;
+  /** The log gets only the first of each. */
+  #isDamaged = false;
+  #hasScanFailed = false;
 
   constructor(path: string, key: string) {
     this.#path = path;
@@ -199,13 +207,19 @@ class SqliteFile implements Catalog {
     let followsExit: boolean;
     try {
       const path = this.#path;
+      const acceptLoss = !!logger && !!FILE_USERS.get(logger)?.acceptLoss;
       const flags = await this.#ask(
-        { op: "open", path, cluster, name },
+        { op: "open", path, cluster, name, acceptLoss },
         "open",
         usedAt,
       );
       followsExit = flags?.[0] === 1;
       this.hasDeleted = flags?.[1] === 1;
+      if (flags?.[2] === 1) {
+        logger?.warn(
+          `the write-ahead log of ${path} has lost commits. This node goes on without them, as \`acceptLoss\` is set`,
+        );
+      }
     } catch (error) {
       await this.#closeTable(name);
       throw error;
@@ -350,6 +364,20 @@ class SqliteFile implements Catalog {
     this.#ignoreExit();
   }
 
+  #scanFailed({ message, damage }: Failure): void {
+    if (damage) this.#damaged(damage);
+    else if (!this.#hasScanFailed) {
+      this.#hasScanFailed = true;
+      this.#logger?.warn(`cannot scan ${this.#path} for damage: ${message}`);
+    }
+  }
+
+  #damaged(damage: string): void {
+    if (this.#isDamaged || !this.#logger) return;
+    this.#isDamaged = true;
+    reportDamage(this.#logger, this.#path, damage);
+  }
+
   /** @throws {StorageError} If the worker fails or has ended. */
   async #ask(
     question: Question,
@@ -358,6 +386,7 @@ class SqliteFile implements Catalog {
   ): Promise<Uint8Array<ArrayBuffer> | null> {
     const answer = await this.#thread.ask(question);
     if ("rows" in answer) return answer.rows;
+    if (answer.damage) this.#damaged(answer.damage);
     throw new StorageError(
       answer.failure,
       `Cannot ${verb} ${this.#path}: ${answer.message}${end}`,
@@ -373,10 +402,10 @@ interface Thread {
   end(): void;
 }
 
-function startThread(): Thread {
+function startThread(onScanFailure: (failure: Failure) => void): Thread {
   // An application in one file has no module for the worker.
-  if (workerUrl !== import.meta.url) return new WorkerThread();
-  const database = new SqliteDatabase();
+  if (workerUrl !== import.meta.url) return new WorkerThread(onScanFailure);
+  const database = new SqliteDatabase(onScanFailure);
   return { ask: (question) => database.answer(question), end: () => {} };
 }
 
@@ -388,8 +417,9 @@ class WorkerThread implements Thread {
   /** The answer to all further requests, once the worker has failed. */
   #ended: Answer | null = null;
 
-  constructor() {
+  constructor(onScanFailure: (failure: Failure) => void) {
     this.#worker = startWorker(([id, answer]) => {
+      if (id === SCAN_ID && "failure" in answer) onScanFailure(answer);
       this.#pending.get(id)?.(answer);
       this.#pending.delete(id);
     }, (message) => this.#fail(message));

@@ -1,10 +1,13 @@
 /** Errors of SQLite, as kinds of failure of a storage. */
+import { propertiesOf } from "../common/properties.ts";
 import type { StorageFailure } from "./types.ts";
 
 /** A failure as the worker sends it to the other thread. */
 export interface Failure {
   readonly failure: StorageFailure;
   readonly message: string;
+  /** The finding and the remedy, if the file is damaged. */
+  readonly damage?: string;
 }
 
 /** A failure with its kind, which an answer can carry to the other thread. */
@@ -14,6 +17,20 @@ export class Refusal extends Error {
   constructor(failure: StorageFailure, message: string) {
     super(message);
     this.failure = failure;
+  }
+}
+
+/** A file has other bytes than were written to it. */
+export class Damage extends Refusal {
+  /** The finding and the remedy. */
+  readonly advice: string;
+
+  /** @param alone The remedy for a server without replicas. */
+  constructor(finding: string, alone = "restore a backup") {
+    const advice =
+      `${finding}. If other servers have replicas, stop this one, move the file and its -wal away, and start it again. Otherwise ${alone}`;
+    super("malformed", `it is damaged: ${advice}`);
+    this.advice = advice;
   }
 }
 
@@ -31,10 +48,15 @@ const FAILURES: Readonly<Record<number, StorageFailure>> = {
 
 /** Returns the kind and the message of any error. */
 export function explain(error: unknown): Failure {
+  if (error instanceof Damage) {
+    const { failure, message, advice } = error;
+    return { failure, message, damage: advice };
+  }
   if (error instanceof Refusal) {
     return { failure: error.failure, message: error.message };
   }
   const failure = failureOf(error);
+  if (failure === "malformed") return explain(new Damage(messageOf(error)));
   return { failure, message: failure === "busy" ? IN_USE : messageOf(error) };
 }
 
@@ -45,6 +67,7 @@ export function failureOf(error: unknown): StorageFailure {
     : 0;
   const known = FAILURES[code];
   if (known) return known;
+  if (propertiesOf(error).code === "ENOSPC") return "full";
   const message = messageOf(error);
   if (/database is locked/.test(message)) return "busy";
   if (/disk is full/.test(message)) return "full";

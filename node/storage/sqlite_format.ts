@@ -1,6 +1,6 @@
 /** The settings and the header of a SQLite file, and the checks when it is opened. */
 import type { DatabaseSync } from "node:sqlite";
-import { Refusal } from "./sqlite_errors.ts";
+import { Damage, Refusal } from "./sqlite_errors.ts";
 
 /** "devt" in ASCII, in the header of every file of this storage. */
 const APPLICATION_ID = 0x64657674;
@@ -32,6 +32,11 @@ export function configure(opened: DatabaseSync): void {
 export function prepareFile(opened: DatabaseSync): void {
   if (isNew(opened)) return initialize(opened);
   if (!isLarge(opened)) checkPages(opened, "1");
+  // SQLite ignores the case of these names, but `tableOf` does not.
+  const misnamed = opened.prepare(
+    "SELECT 1 FROM sqlite_master WHERE type LIKE 'table' AND (name <> tbl_name OR type <> 'table')",
+  ).get();
+  if (misnamed) throw new Damage("a table has a wrong name");
   // `VACUUM INTO` makes a copy without a log, in which readers would block commits.
   opened.exec("PRAGMA journal_mode = WAL");
 }
@@ -73,7 +78,8 @@ export function isLarge(opened: DatabaseSync): boolean {
 export function checkPages(opened: DatabaseSync, what: string): void {
   const row = opened.prepare(`PRAGMA quick_check(${what})`).get();
   if (row?.quick_check === "ok") return;
-  throw new Refusal("malformed", `it is damaged: ${row?.quick_check}`);
+  // It can have a hundred lines.
+  throw new Damage(String(row?.quick_check).split("\n", 2).join(" "));
 }
 
 function initialize(opened: DatabaseSync): void {

@@ -14,7 +14,7 @@
  */
 import { statSync } from "node:fs";
 import type { DatabaseSync, StatementSync } from "node:sqlite";
-import { failureOf, IN_USE, Refusal } from "./sqlite_errors.ts";
+import { Damage, failureOf, IN_USE, Refusal } from "./sqlite_errors.ts";
 import { configure, prepareFile } from "./sqlite_format.ts";
 import {
   attempt,
@@ -25,6 +25,7 @@ import {
   retakeLock,
   ServerLock,
 } from "./sqlite_locks.ts";
+import { hasLostCommits, rewriteLog } from "./sqlite_log.ts";
 
 /** Time for which a commit waits for a tool that writes, as Litestream does, in ms. */
 const WRITE_TIMEOUT = 5_000;
@@ -68,6 +69,10 @@ interface Connection {
 /** A file that this process has claimed. */
 export class FileOwner {
   readonly cluster: string;
+  /** `true` if it was opened although its log had lost commits. */
+  readonly hasLostCommits: boolean;
+  /** `false` at first and after an I/O error, until a commit succeeds. The log may then have frames that the disk lacks. */
+  isSynced = false;
   readonly #path: string;
   readonly #claim: string;
   /** The real path; empty for a database in memory. */
@@ -89,7 +94,7 @@ export class FileOwner {
   #failure: unknown;
 
   /** Opens and claims a file. Throws if another server has it. */
-  constructor(path: string, cluster: string) {
+  constructor(path: string, cluster: string, acceptLoss: boolean) {
     this.cluster = cluster;
     this.#path = path;
     this.#claim = crypto.randomUUID() + cluster;
@@ -100,6 +105,13 @@ export class FileOwner {
     };
     this.#lock = file === "" ? null : ServerLock.take(file);
     try {
+      this.hasLostCommits = file !== "" && hasLostCommits(file);
+      if (this.hasLostCommits && !acceptLoss) {
+        throw new Damage(
+          "its write-ahead log has lost commits",
+          "restore a backup, or start once with `createNode({ acceptLoss: true })` to go on without them",
+        );
+      }
       this.#start();
     } catch (error) {
       this.#lock?.release();
@@ -147,8 +159,11 @@ export class FileOwner {
   checkClaim(): void {
     const { database, claim } = this.#connected();
     const found = claim.get()?.claim;
+    if (found !== this.#claim && found !== this.#former) {
+      throw new DisplacedError();
+    }
+    if (!this.isSynced && this.#watched.log) rewriteLog(this.#file);
     if (found === this.#claim) return void (this.#former = null);
-    if (found !== this.#former) throw new DisplacedError();
     database.exec("DELETE FROM devts WHERE key IN ('cluster', 'owner')");
     database.prepare("INSERT INTO devts VALUES ('owner', ?)").run(this.#claim);
   }
@@ -313,6 +328,10 @@ export class FileOwner {
       if (needsAll && !retakeLock(database, WRITE_TIMEOUT)) {
         throw new Refusal("busy", IN_USE);
       }
+      // Lost frames must not stay behind new ones, and a hidden log cannot be rewritten.
+      if (this.hasLostCommits || !this.#lock) {
+        attempt(() => database.exec("PRAGMA wal_checkpoint(TRUNCATE)"));
+      }
       if (!isExclusive) database.exec("BEGIN IMMEDIATE");
       checkCluster(clusterOf(database) ?? this.cluster, this.cluster);
       this.#former = String(claim.get()?.claim);
@@ -323,6 +342,7 @@ export class FileOwner {
       this.checkClaim();
       database.exec("COMMIT");
       this.#former = null;
+      this.isSynced = true;
     } catch (error) {
       this.#connection?.report?.close();
       this.#connection = null;

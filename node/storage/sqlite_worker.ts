@@ -7,21 +7,20 @@ import { dirname, resolve } from "node:path";
 import process, { platform, versions } from "node:process";
 import type { DatabaseSync, StatementSync } from "node:sqlite";
 import { clearInterval, setInterval } from "node:timers";
-import { eachRow, packRows, type RawRow } from "./packed.ts";
+import { packRows } from "./packed.ts";
+import { columnsOf, ensureTable } from "./sqlite_checksums.ts";
 import { explain, type Failure, failureOf, Refusal } from "./sqlite_errors.ts";
 import { checkPages, isLarge, pragma } from "./sqlite_format.ts";
 import { builtIn } from "./sqlite_locks.ts";
 import { checkCluster, FileOwner } from "./sqlite_owner.ts";
+import { type Range, SqliteRows } from "./sqlite_rows.ts";
+import { Scan } from "./sqlite_scan.ts";
 import { detach, namesIn, purge, tableOf } from "./sqlite_tables.ts";
 
-/** Number of rows that one statement sets, as each statement has a fixed cost. */
-const BATCH = 32;
 /** Number of free pages that are never removed. */
 const FREE_PAGES = 1_024;
 /** Maximum number of free pages that are removed after a transaction, so that it ends soon. */
 const REMOVED_PAGES = 4_096;
-/** A page ends with the row that brings it to this size, in bytes. */
-const PAGE_SIZE = 262_144;
 /** Interval at which a file without commits gets a lost lock back, in ms. */
 const CHECK_INTERVAL = 1_000;
 /** Maximum number of times that a commit is made, if the file loses its lock or its log each time. */
@@ -33,6 +32,7 @@ export type Question =
     readonly op: "open";
     readonly path: string;
     readonly cluster: string;
+    readonly acceptLoss: boolean;
     readonly name: string;
   }
   | {
@@ -52,14 +52,7 @@ export type Question =
     readonly after: string | undefined;
     readonly limit: number;
   }
-  | TableName & {
-    readonly op: "list";
-    readonly prefix: Uint8Array;
-    readonly after: Uint8Array | null;
-    readonly limit: number;
-    /** `true` for the rows before `after`, the last one first. */
-    readonly isReversed: boolean;
-  }
+  | TableName & Range & { readonly op: "list" }
   | { readonly op: "commit"; readonly batches: readonly Batch[] }
   | { readonly op: "backup"; readonly path: string }
   | { readonly op: "snapshot" | "release"; readonly snapshot: number }
@@ -94,21 +87,6 @@ export type Answer =
   | { readonly rows: Uint8Array<ArrayBuffer> | null }
   | Failure;
 
-/** The prepared statements of one table. */
-interface Statements {
-  readonly put: StatementSync;
-  /** As `put`, for `BATCH` rows. */
-  readonly putAll: StatementSync;
-  readonly remove: StatementSync;
-  readonly first: StatementSync;
-  readonly next: StatementSync;
-  readonly get: StatementSync;
-  /** The rows from one key on, and before another one. */
-  readonly range: StatementSync;
-  readonly reversed: StatementSync;
-  readonly keys: StatementSync;
-}
-
 /** The prepared statements that each commit runs. */
 interface CommitStatements {
   readonly begin: StatementSync;
@@ -116,6 +94,8 @@ interface CommitStatements {
   readonly freePages: StatementSync;
 }
 
+/** Takes the place of the id of a request when the worker reports a failure of its scan. */
+export const SCAN_ID = 0;
 /** URL of this module, or of the whole application if it is bundled into one file. */
 export const workerUrl: string = import.meta.url;
 /** Name by which this module recognizes that it runs in the worker of `sqlite()`. */
@@ -136,7 +116,7 @@ export function fileKey(path: string): string {
 /** A connection with its prepared statements. */
 class Session {
   readonly database: DatabaseSync;
-  readonly #tables = new Map<string, Statements>();
+  readonly #tables = new Map<string, SqliteRows>();
   #commitStatements: CommitStatements | null = null;
 
   constructor(database: DatabaseSync) {
@@ -151,10 +131,16 @@ class Session {
     };
   }
 
-  statementsOf(name: string): Statements {
-    const statements = this.#tables.get(name) ?? prepare(this.database, name);
-    this.#tables.set(name, statements);
-    return statements;
+  rowsOf(name: string): SqliteRows {
+    const rows = this.#tables.get(name) ??
+      new SqliteRows(this.database, tableOf(this.database, name));
+    this.#tables.set(name, rows);
+    return rows;
+  }
+
+  /** Drops the statements of a table whose columns may have changed. */
+  forget(name: string): void {
+    this.#tables.delete(name);
   }
 }
 
@@ -166,19 +152,25 @@ export class SqliteDatabase {
   #timer: ReturnType<typeof setInterval> | undefined;
   /** The running backup, which needs the present connection. */
   #copying: Promise<unknown> | null = null;
+  #scan: Scan | null = null;
+  readonly #onScanFailure: (failure: Failure) => void;
+
+  constructor(onScanFailure: (failure: Failure) => void) {
+    this.#onScanFailure = onScanFailure;
+  }
 
   /** Executes a request. Never rejects: a failure is an answer, too. */
   async answer(question: Question): Promise<Answer> {
     try {
       return { rows: await this.#work(question) };
     } catch (error) {
-      const { failure, message } = explain(error);
+      const explained = explain(error);
       const file = question.op === "open" ? fileOf(question.path) : null;
       // To open and close the file of an open database would remove its locks.
-      const isKnown = failure !== "io" || error instanceof Refusal ||
+      const isKnown = explained.failure !== "io" || error instanceof Refusal ||
         file === null || this.#owner !== null;
       const reason = isKnown ? null : await refusalOfSystem(file);
-      return { failure, message: reason ?? message };
+      return { ...explained, message: reason ?? explained.message };
     }
   }
 
@@ -187,7 +179,7 @@ export class SqliteDatabase {
   ): Uint8Array<ArrayBuffer> | null | Promise<Uint8Array<ArrayBuffer> | null> {
     switch (question.op) {
       case "open":
-        return this.#open(question.path, question.cluster, question.name);
+        return this.#open(question);
       case "read": {
         const session = this.#opened();
         if (question.after === null && isLarge(session.database)) {
@@ -196,18 +188,27 @@ export class SqliteDatabase {
             tableOf(session.database, question.name),
           );
         }
-        return read(session.statementsOf(question.name), question.after);
+        return packRows(session.rowsOf(question.name).list(question));
       }
       case "get":
-        return this.#read(question, (table) => get(table, question.rows));
+        return this.#read(
+          question,
+          (table) => packRows(table.get(question.rows)),
+        );
       case "keys":
-        return this.#read(question, (table) => listKeys(table, question));
+        return this.#read(
+          question,
+          (table) =>
+            new Uint8Array(
+              table.keys(question.prefix, question.after, question.limit),
+            ),
+        );
       case "list":
-        return this.#read(question, (table) => list(table, question));
+        return this.#read(question, (table) => packRows(table.list(question)));
       case "commit":
         return this.#commit((session) => {
           for (const { name, rows } of question.batches) {
-            apply(session.statementsOf(name), rows);
+            session.rowsOf(name).apply(rows);
           }
         });
       case "names":
@@ -243,42 +244,71 @@ export class SqliteDatabase {
           });
       case "close":
         clearInterval(this.#timer);
+        this.#scan?.stop();
         this.#owner?.close();
         this.#owner = this.#session = null;
         return null;
     }
   }
 
-  /** Resolves to two flags: the table follows a clean exit (see `clean_exits.ts`), and the file has had a deletion. */
+  /** Resolves to three flags: the table follows a clean exit (see `clean_exits.ts`), the file has had a deletion, and this call has accepted a loss. */
   async #open(
-    path: string,
-    cluster: string,
-    name: string,
+    { path, cluster, name, acceptLoss }: Question & { readonly op: "open" },
   ): Promise<Uint8Array<ArrayBuffer> | null> {
-    const owner = this.#owner ??= new FileOwner(path, cluster);
+    const isFirst = this.#owner === null;
+    const owner = this.#owner ??= new FileOwner(path, cluster, acceptLoss);
     this.#timer ??= setInterval(() => this.#check(), CHECK_INTERVAL).unref();
+    this.#scan ??= this.#startScan();
     checkCluster(owner.cluster, cluster);
     await this.#restore();
-    const table = tableOf(owner.database, name);
-    const columns = owner.database.prepare(`PRAGMA table_info(${table})`).all();
-    const followsExit = columns.length > 0 && owner.followsExit(name);
-    const flags = Uint8Array.from([followsExit, owner.hasDeleted], Number);
-    if (columns.length > 0) return flags;
-    await this.#commit(({ database }) =>
-      database.exec(
-        `CREATE TABLE IF NOT EXISTS ${
-          tableOf(database, name)
-        } (key BLOB PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID`,
-      )
-    );
-    return flags;
+    const columns = this.#columnsOf(name);
+    const flags = [
+      columns.length > 0 && owner.followsExit(name),
+      owner.hasDeleted,
+      isFirst && owner.hasLostCommits,
+    ];
+    if (columns.length === 0) await this.#ensureTable(name);
+    // On a full disk, the data can still be read. The scan tries again, and reports a failure.
+    else if (!columns.includes("sum")) {
+      await this.#ensureTable(name).catch(() => {});
+    }
+    return Uint8Array.from(flags, Number);
   }
 
-  #read<T>({ name, snapshot }: TableName, read: (table: Statements) => T): T {
-    if (snapshot === undefined) return read(this.#opened().statementsOf(name));
+  #columnsOf(name: string): string[] {
+    const { database } = this.#owned();
+    return columnsOf(database, tableOf(database, name));
+  }
+
+  #ensureTable(name: string): Promise<null> {
+    return this.#commit((session) => {
+      session.forget(name);
+      ensureTable(session.database, tableOf(session.database, name));
+    });
+  }
+
+  #startScan(): Scan {
+    return new Scan({
+      names: () => namesIn(this.#owned().database)[0],
+      list: (name, range) => {
+        // Without its lock, the connection may see a mix of old and new pages.
+        if (!this.#owned().isIntact() && !this.#copying) this.#owned().reopen();
+        const exists = this.#columnsOf(name).length > 0;
+        return exists ? this.#opened().rowsOf(name).list(range) : [];
+      },
+      setSums: async (name, rows) => {
+        if (!this.#opened().rowsOf(name).hasSums) await this.#ensureTable(name);
+        await this.#commit((session) => session.rowsOf(name).setSums(rows));
+      },
+      onFailure: (error) => this.#onScanFailure(explain(error)),
+    });
+  }
+
+  #read<T>({ name, snapshot }: TableName, read: (table: SqliteRows) => T): T {
+    if (snapshot === undefined) return read(this.#opened().rowsOf(name));
     const session = this.#snapshots.get(snapshot);
     if (session?.database.isOpen) {
-      const result = read(session.statementsOf(name));
+      const result = read(session.rowsOf(name));
       // Without the lock, the checkpoint of a tool ignores readers.
       if (this.#owned().isIntact()) return result;
     }
@@ -332,7 +362,10 @@ export class SqliteDatabase {
       this.#owned().checkClaim();
       write(session);
       commit.run();
+      this.#owned().isSynced = true;
     } catch (error) {
+      const isIo = !(error instanceof Refusal) && failureOf(error) === "io";
+      if (isIo) this.#owned().isSynced = false;
       // SQLite rolls back by itself if the disk is full.
       if (database.isTransaction) database.exec("ROLLBACK");
       if (error instanceof Refusal || failureOf(error) !== "busy") throw error;
@@ -382,32 +415,6 @@ function jsonOf(value: unknown): Uint8Array<ArrayBuffer> {
   return new TextEncoder().encode(JSON.stringify(value));
 }
 
-function prepare(database: DatabaseSync, name: string): Statements {
-  const table = tableOf(database, name);
-  const put = (rows: number): string =>
-    `INSERT INTO ${table} (key, value) VALUES ${
-      Array(rows).fill("(?, ?)").join(", ")
-    } ON CONFLICT (key) DO UPDATE SET value = excluded.value`;
-  // Node.js 22 passes empty bytes as NULL.
-  const range =
-    `SELECT key, value FROM ${table} WHERE key >= coalesce(?, x'') AND key < ? ORDER BY key`;
-  return {
-    put: database.prepare(put(1)),
-    putAll: database.prepare(put(BATCH)),
-    remove: database.prepare(`DELETE FROM ${table} WHERE key = ?`),
-    first: database.prepare(`SELECT key, value FROM ${table} ORDER BY key`),
-    next: database.prepare(
-      `SELECT key, value FROM ${table} WHERE key > ? ORDER BY key`,
-    ),
-    get: database.prepare(`SELECT value FROM ${table} WHERE key = ?`),
-    range: database.prepare(range),
-    reversed: database.prepare(`${range} DESC`),
-    keys: database.prepare(
-      `SELECT CAST(json_group_array(CAST(key AS TEXT)) AS BLOB) AS keys FROM (${range} LIMIT ?)`,
-    ),
-  };
-}
-
 /** Returns the absolute path of a file, or `null` if it is in memory, or named by a URL. */
 function fileOf(path: string): string | null {
   return /^(:memory:$|file:)/.test(path) ? null : resolve(path);
@@ -450,131 +457,6 @@ function shrink(database: DatabaseSync, free: number): void {
   } catch {
     // The rows are committed already. On a full disk, it may fail.
   }
-}
-
-function read(
-  { first, next }: Statements,
-  after: Uint8Array | null,
-): Uint8Array<ArrayBuffer> {
-  const rows: RawRow[] = [];
-  let last = after;
-  let size = 0;
-  for (const { key, value } of after ? next.iterate(after) : first.iterate()) {
-    if (!(key instanceof Uint8Array) || !(value instanceof Uint8Array)) {
-      throw new Refusal("malformed", "a row is not bytes");
-    }
-    if (last && !isBefore(last, key)) {
-      throw new Refusal("malformed", "its rows are not in order");
-    }
-    last = key;
-    rows.push({ key, value });
-    size += key.length + value.length;
-    if (size >= PAGE_SIZE) return packRows(rows);
-  }
-  // The iterator may end at a damaged page without an error. This query finds the rest.
-  const isMore = (last ? next.get(last) : first.get()) !== undefined;
-  if (isMore) throw new Refusal("malformed", "its last rows cannot be read");
-  return packRows(rows);
-}
-
-function get(
-  statements: Statements,
-  keys: Uint8Array<ArrayBuffer>,
-): Uint8Array<ArrayBuffer> {
-  const rows: RawRow[] = [];
-  eachRow(keys, (key) => {
-    const value = statements.get.get(key)?.value;
-    rows.push({
-      key,
-      value: value instanceof Uint8Array ? value : null,
-    });
-  });
-  return packRows(rows);
-}
-
-function list(
-  { range, reversed }: Statements,
-  { prefix, after, limit, isReversed }: Question & { readonly op: "list" },
-): Uint8Array<ArrayBuffer> {
-  const start = startOf(prefix, after);
-  const end = endOf(prefix);
-  const found = isReversed
-    ? reversed.iterate(prefix, after && isBefore(after, end) ? after : end)
-    : range.iterate(start, end);
-  const rows: RawRow[] = [];
-  let size = 0;
-  for (const { key, value } of found) {
-    if (!(key instanceof Uint8Array) || !(value instanceof Uint8Array)) {
-      throw new Refusal("malformed", "a row is not bytes");
-    }
-    rows.push({ key, value });
-    size += key.length + value.length;
-    if (size >= PAGE_SIZE || rows.length >= limit) break;
-  }
-  return packRows(rows);
-}
-
-function listKeys(
-  { keys }: Statements,
-  question: Question & { readonly op: "keys" },
-): Uint8Array<ArrayBuffer> {
-  const encoder = new TextEncoder();
-  const prefix = encoder.encode(question.prefix);
-  const after = question.after === undefined
-    ? null
-    : encoder.encode(question.after);
-  const json = keys.get(startOf(prefix, after), endOf(prefix), question.limit)
-    ?.keys;
-  if (json instanceof Uint8Array) return new Uint8Array(json);
-  throw new Refusal("malformed", "a row is not bytes");
-}
-
-/** Returns the first key of a range. No key is between a key and the same one with a zero at its end. */
-function startOf(prefix: Uint8Array, after: Uint8Array | null): Uint8Array {
-  return after && !isBefore(after, prefix)
-    ? new Uint8Array([...after, 0])
-    : prefix;
-}
-
-/** Returns the first bytes after all keys that begin with a prefix. UTF-8 has no byte 255. */
-function endOf(prefix: Uint8Array): Uint8Array {
-  const end = prefix.length === 0 ? new Uint8Array([0]) : prefix.slice();
-  const last = end.length - 1;
-  end[last] = prefix.length === 0 ? 255 : (end[last] ?? 0) + 1;
-  return end;
-}
-
-function isBefore(one: Uint8Array, other: Uint8Array): boolean {
-  const length = Math.min(one.length, other.length);
-  for (let i = 0; i < length; i++) {
-    const order = (one[i] ?? 0) - (other[i] ?? 0);
-    if (order !== 0) return order < 0;
-  }
-  return one.length < other.length;
-}
-
-/** Sets and removes packed rows in their order. */
-function apply(
-  { put, putAll, remove }: Statements,
-  rows: Uint8Array<ArrayBuffer>,
-): void {
-  let pairs: Uint8Array<ArrayBuffer>[] = [];
-  const flush = (): void => {
-    for (let i = 0; i < pairs.length; i += 2) put.run(...pairs.slice(i, i + 2));
-    pairs = [];
-  };
-  eachRow(rows, (key, value) => {
-    if (value === null) {
-      flush();
-      remove.run(key);
-      return;
-    }
-    pairs.push(key, value);
-    if (pairs.length < 2 * BATCH) return;
-    putAll.run(...pairs);
-    pairs = [];
-  });
-  flush();
 }
 
 /** Endings of the files beside a database that SQLite applies to it when it opens it. */
@@ -677,7 +559,9 @@ function isPort(scope: unknown): scope is Port {
 function answerWith(
   send: (answer: [id: number, answer: Answer], transfer: ArrayBuffer[]) => void,
 ): (request: [id: number, question: Question]) => Promise<void> {
-  const database = new SqliteDatabase();
+  const database = new SqliteDatabase((failure) =>
+    send([SCAN_ID, failure], [])
+  );
   return async ([id, question]) => {
     const reply = await database.answer(question);
     const rows = "rows" in reply ? reply.rows : null;

@@ -20,6 +20,11 @@ let loaded = Promise.resolve(0);
 
 const commands: Record<string, (argument: string) => unknown> = {
   set: (key) => set(key).then(() => "done"),
+  change: (key) =>
+    table.commit([{
+      key,
+      value: crypto.getRandomValues(new Uint8Array(9_000)),
+    }]).then(() => "done"),
   keys: async () =>
     (await Array.fromAsync(table.read())).flat().map(({ key }) => key).join(),
   // As a copy does, it drops the locks of this process on these files.

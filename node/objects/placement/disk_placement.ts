@@ -29,6 +29,7 @@ import { RemoteReplica, serveReplica } from "../replication/remote_replica.ts";
 import { isOk, type Replica, type Term } from "../wire/replica.ts";
 import { AbsentHosts } from "./absent_hosts.ts";
 import { Evacuation } from "./evacuation.ts";
+import { reportFailedHost } from "./failed_host.ts";
 import {
   MIXED_BACKENDS,
   type Placement,
@@ -142,19 +143,27 @@ export class DiskPlacement implements Placement {
     const { scope, storage, times, onPromise } = context;
     const { cluster, name, logger, clock, random, signal } = scope;
     const check = copyCheckOf(scope);
-    const table = await storage.open({ cluster, name }, logger);
-    const disk = await DiskReplica.open({
-      clock,
-      random,
-      signal,
-      piece: PIECE,
-      lease: times.lease,
-      table: await withRandomReads(table),
-      onPromise,
-      onCommit: () => check?.changed(),
-      onFailure: (error, verb) => scope.fault(error, `cannot ${verb} replicas`),
-    });
-    return new DiskPlacement(context, disk, table);
+    let table: StoredTable | undefined;
+    try {
+      table = await storage.open({ cluster, name }, logger);
+      const disk = await DiskReplica.open({
+        clock,
+        random,
+        signal,
+        piece: PIECE,
+        lease: times.lease,
+        table: await withRandomReads(table),
+        onPromise,
+        onCommit: () => check?.changed(),
+        onFailure: (error, verb) =>
+          scope.fault(error, `cannot ${verb} replicas`),
+      });
+      return new DiskPlacement(context, disk, table);
+    } catch (error) {
+      reportFailedHost(scope, context.exchange);
+      await table?.close();
+      throw error;
+    }
   }
 
   async searchLabels(query: HostQuery): Promise<HostAnswer> {

@@ -11,6 +11,7 @@ import { pause } from "@devts/routing/clock";
 import { setBounded } from "../../common/bounded.ts";
 import { nextTurn } from "../../common/turns.ts";
 import { backwardListOf } from "../../storage/backward_lists.ts";
+import { isDamage } from "../../storage/damage.ts";
 import { JournaledTable } from "../../storage/journal.ts";
 import { MemoryTable } from "../../storage/memory.ts";
 import type { RandomAccessTable } from "../../storage/random_reads.ts";
@@ -207,11 +208,18 @@ export class DiskReplica implements ComparableReplica {
     // The first write of a partition has stored a promise, too.
     await Promise.all([...disk.#promises].map(async ([n, promised]) => {
       const rows = [headPrefix(n), alarmPrefix(n)].map((prefix) =>
-        table.list(prefix, undefined, 1)
+        table.list(prefix, undefined, 1).then(
+          ({ length }) => length,
+          (error) => {
+            // A damaged row is a row, and must not keep the others from being served.
+            if (isDamage(error)) return 1;
+            throw error;
+          },
+        )
       );
-      const [keys = [], alarms = []] = await Promise.all(rows);
-      promised.changes = keys.length;
-      promised.hasAlarms = alarms.length > 0;
+      const [keys = 0, alarms = 0] = await Promise.all(rows);
+      promised.changes = keys;
+      promised.hasAlarms = alarms > 0;
     }));
     await disk.#results.open(disk.partitions);
     return disk;
@@ -747,7 +755,15 @@ export class DiskReplica implements ComparableReplica {
     const partition = Number.parseInt(id, 16);
     if (this.#promised(partition).changes === 0) return NO_HEAD;
     this.#wanted.push(id);
-    const heads = await (this.#reading ??= this.#readHeads());
+    let heads: ReadonlyMap<string, Head>;
+    try {
+      heads = await (this.#reading ??= this.#readHeads());
+    } catch (error) {
+      if (!isDamage(error)) throw error;
+      // The damage may be in the head of another key.
+      const [value = null] = await this.#context.table.get([headKey(id)]);
+      heads = new Map([[id, decodeHead(value)]]);
+    }
     // A write may have been faster.
     const head = this.#heads.get(id) ?? heads.get(id) ?? NO_HEAD;
     this.#remember(id, head);

@@ -1,0 +1,235 @@
+/** Damaged files are errors, and sound ones are not. */
+import fs from "node:fs";
+import { DatabaseSync } from "node:sqlite";
+import { systemClock } from "@devts/routing/clock";
+import {
+  assert,
+  assertEquals,
+  assertMatch,
+  assertRejects,
+  assertThrows,
+} from "@std/assert";
+import { flip, flipEach, inThread, keysIn, tempFolder } from "./_files.ts";
+import { backwardListOf } from "./backward_lists.ts";
+import { JournaledTable } from "./journal.ts";
+import { keyScanOf } from "./key_scans.ts";
+import { packRows } from "./packed.ts";
+import { withRandomReads } from "./random_reads.ts";
+import { sqlite } from "./sqlite.ts";
+import { Damage } from "./sqlite_errors.ts";
+import { SqliteRows } from "./sqlite_rows.ts";
+import { StorageError, type StoredRow } from "./types.ts";
+
+const SEATS = { cluster: "test", name: "seats" };
+const TABLE = '"state:seats"';
+const KEYS = ["key a", "key c", "key e", "key g", "key i"];
+const FRAME = 24 + 4_096;
+
+function row(key: string): StoredRow {
+  return { key, value: new TextEncoder().encode(key.toUpperCase()) };
+}
+
+/** Creates a closed file at `path`, and one at `killed` whose log has a commit for each key. */
+async function files(): Promise<{ path: string; killed: string } & Disposable> {
+  const folder = tempFolder();
+  const [path, killed] = [`${folder.path}/a.db`, `${folder.path}/killed.db`];
+  using storage = inThread(path);
+  const table = await storage.open(SEATS);
+  for (const key of KEYS) await table.commit([row(key)]);
+  for (const end of ["", "-wal", "-shm"]) {
+    fs.copyFileSync(path + end, killed + end);
+  }
+  return { ...folder, path, killed };
+}
+
+async function assertDamage(
+  work: () => unknown,
+  text = "it is damaged",
+): Promise<void> {
+  const error = await assertRejects(
+    async () => await work(),
+    StorageError,
+    text,
+  );
+  assertEquals(error.reason, "malformed");
+}
+
+function execute(path: string, sql: string): void {
+  const tool = new DatabaseSync(path);
+  tool.exec(sql);
+  tool.close();
+}
+
+Deno.test("a damaged value is refused until it is replaced, and its neighbours are served", async () => {
+  using file = await files();
+  flipEach(file.path, /KEY E/g);
+  await assertDamage(() => keysIn(file.path));
+  using storage = inThread(file.path);
+  const table = await withRandomReads(await storage.open(SEATS));
+  await assertDamage(() => table.get(["key e"]));
+  assertEquals(await table.get(["key d", "key f"]), [null, null]);
+  assertEquals(await table.list("key c"), [row("key c")]);
+  await table.commit([row("key e")]);
+  assertEquals(await table.list(""), KEYS.map(row));
+});
+
+Deno.test("a damaged key neither seems absent, nor is hidden by a write", async () => {
+  using file = await files();
+  // It becomes "key d".
+  flipEach(file.path, /key e/g);
+  const table = await withRandomReads(await sqlite(file.path).open(SEATS));
+  await assertDamage(() => table.commit([row("key dd")]));
+  for (const key of ["key d", "key e"]) {
+    await assertDamage(() => table.commit([{ key, value: null }]));
+    await assertDamage(() => table.get([key]));
+    await assertDamage(() => table.list(key));
+    await assertDamage(() => backwardListOf(table)?.(key, "z", 9));
+  }
+  await assertDamage(() => keyScanOf(table)("key", undefined, 9));
+  const odd = ["x\0y", 'x"\\', "x\uffff", "x😀"];
+  await table.commit(odd.map(row));
+  const found = await keyScanOf(table)("x", undefined, 9);
+  assertEquals(found.map(({ key }) => key), odd);
+  await table.close();
+});
+
+Deno.test("a journal commits and restarts while a damaged key blocks its checkpoint", async () => {
+  using file = await files();
+  flipEach(file.path, /key e/g);
+  for (const key of ["x", "y"]) {
+    using storage = inThread(file.path);
+    const table = await withRandomReads(await storage.open(SEATS));
+    const journal = await JournaledTable.open(table, systemClock());
+    // So many rows start a checkpoint.
+    const many = Array.from({ length: 16_384 }, (_, n) => row(`z${n}`));
+    await journal.commit([row("key f"), ...many]);
+    await journal.commit([row(key)]);
+    assertEquals(await journal.list("x"), [row("x")]);
+    await journal.close();
+  }
+});
+
+Deno.test("a damaged name of a table does not make it empty", async () => {
+  using file = await files();
+  flipEach(file.path, /tablestate:s/g, 5);
+  await assertDamage(() => keysIn(file.path));
+});
+
+Deno.test("a row is not missed if its pointer leads to another row", async () => {
+  using file = await files();
+  const sound = fs.readFileSync(file.path);
+  const pointers = (sound.indexOf("KEY E") & ~4_095) + 8;
+  for (const other of [0, 1, 3, 4].map((n) => pointers + 2 * n)) {
+    fs.writeFileSync(
+      file.path,
+      sound.copyWithin(pointers + 4, other, other + 2),
+    );
+    // As in a large file, nothing checks the pages first.
+    const database = new DatabaseSync(file.path);
+    const rows = new SqliteRows(database, TABLE);
+    assertThrows(() => rows.get(packRows([row("key e")])), Damage);
+    assertThrows(() => rows.list({ after: null }), Damage);
+    database.close();
+  }
+});
+
+Deno.test("the scan reports a damaged row of a table that nobody opens", async () => {
+  using file = await files();
+  flipEach(file.path, /KEY I/g);
+  const { promise, resolve } = Promise.withResolvers<string>();
+  const table = await sqlite(file.path).open({ ...SEATS, name: "other" }, {
+    warn: resolve,
+  });
+  assertMatch(await promise, /^the file \S+a\.db is damaged: .* move the file/);
+  await table.close();
+});
+
+Deno.test("rows that a tool has changed are sound, also in its copy", async () => {
+  using file = await files();
+  execute(
+    file.path,
+    `UPDATE ${TABLE} SET value = x'01' WHERE key = CAST('key a' AS BLOB);
+    UPDATE ${TABLE} SET key = CAST('y' AS BLOB) WHERE key = CAST('key i' AS BLOB);
+    INSERT INTO ${TABLE} (key, value) VALUES (CAST('z' AS BLOB), x'');
+    VACUUM INTO '${file.path}.copy'`,
+  );
+  for (const path of [file.path, `${file.path}.copy`]) {
+    assertEquals(await keysIn(path), [...KEYS.slice(0, -1), "y", "z"]);
+  }
+});
+
+Deno.test("a log that has lost commits is refused at each start, until its file is gone", async () => {
+  const places: Record<string, (size: number) => number> = {
+    magic: () => 0,
+    pageSize: () => 10,
+    salt: () => 17,
+    firstFrame: () => 500,
+    lastButOne: (size) => size - FRAME - 1,
+    last: (size) => size - 1,
+  };
+  for (const [name, place] of Object.entries(places)) {
+    using file = await files();
+    const log = `${file.killed}-wal`;
+    flip(log, place(fs.statSync(log).size));
+    // Only the index proves that the last commit was synced.
+    if (name !== "last") fs.rmSync(`${file.killed}-shm`);
+    await assertDamage(() => keysIn(file.killed), "acceptLoss");
+    await assertDamage(() => keysIn(file.killed), "acceptLoss");
+    fs.rmSync(file.killed);
+    assertEquals(await keysIn(file.killed), []);
+  }
+});
+
+Deno.test("copies open with an index that is missing, foreign or newer than their log", async () => {
+  using other = await files();
+  const copies: [(path: string) => void, readonly string[]][] = [
+    [(path) => fs.rmSync(`${path}-shm`), KEYS],
+    [(path) => fs.copyFileSync(`${other.killed}-shm`, `${path}-shm`), KEYS],
+    [
+      (path) =>
+        fs.truncateSync(
+          `${path}-wal`,
+          fs.statSync(`${path}-wal`).size - FRAME - 9,
+        ),
+      KEYS.slice(0, -2),
+    ],
+    [(path) => {
+      fs.copyFileSync(other.path, path);
+      fs.rmSync(`${path}-wal`);
+    }, KEYS],
+  ];
+  for (const [change, keys] of copies) {
+    using file = await files();
+    change(file.killed);
+    assertEquals(await keysIn(file.killed), [...keys]);
+  }
+});
+
+Deno.test("a log opens without the commits that a replication tool has not synced", async () => {
+  using file = await files();
+  const tool = new DatabaseSync(file.killed);
+  tool.exec("CREATE TABLE _litestream_seq (id INTEGER PRIMARY KEY, seq)");
+  const synced = fs.statSync(`${file.killed}-wal`).size;
+  for (const seq of [1, 2, 3]) {
+    tool.exec(`REPLACE INTO _litestream_seq VALUES (1, ${seq})`);
+  }
+  for (const end of ["", "-wal", "-shm"]) {
+    fs.copyFileSync(file.killed + end, file.path + end);
+  }
+  tool.close();
+  flip(`${file.path}-wal`, synced + 2_000);
+  assertEquals(await keysIn(file.path), KEYS);
+});
+
+Deno.test("a table works without the column of checksums, for which a full disk has no room", () => {
+  const database = new DatabaseSync(":memory:");
+  database.exec(
+    "CREATE TABLE t (key BLOB PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID",
+  );
+  const rows = new SqliteRows(database, "t");
+  assert(!rows.hasSums);
+  rows.apply(packRows(KEYS.map(row)));
+  rows.apply(packRows([{ key: "key a", value: null }]));
+  assertEquals(rows.list({ after: null }).length, 4);
+  database.close();
+});

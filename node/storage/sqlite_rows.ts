@@ -1,0 +1,343 @@
+/**
+ * Reads and writes the rows of a table, and throws a {@linkcode Damage} in place of a wrong answer.
+ *
+ * A row with a damaged key stays in its place, where it seems to be absent and misleads searches for other keys. Each
+ * search that it misleads ends beside it. So a **gap** between two rows counts only if both have sound keys. That holds
+ * for a missing key, for each end of a range, and for the place of a new row.
+ */
+import { Buffer } from "node:buffer";
+import type { DatabaseSync, StatementSync } from "node:sqlite";
+import { eachRow, type RawRow } from "./packed.ts";
+import { compareText } from "./sorted_rows.ts";
+import {
+  checkKey,
+  checkRow,
+  columnsOf,
+  keySumOf,
+  sumOf,
+} from "./sqlite_checksums.ts";
+import { Damage } from "./sqlite_errors.ts";
+
+/** Numbers of rows that one statement sets, as each statement has a fixed cost. */
+const BATCHES = [32, 8, 3] as const;
+/** A page ends with the row that brings it to this size, in bytes. */
+const PAGE_SIZE = 262_144;
+/** A parameter for a key. Node.js 22 passes empty bytes as NULL. */
+const KEY = "coalesce(?, x'')";
+/** Follows all keys, as UTF-8 has no byte 255. */
+const END = Uint8Array.of(255);
+const DISORDER = "its rows are not in order";
+
+const encoder = new TextEncoder();
+const decoder = new TextDecoder();
+
+/** Some consecutive rows; by default, the first page. */
+export interface Range {
+  readonly prefix?: Uint8Array;
+  readonly after: Uint8Array | null;
+  readonly limit?: number;
+  /** `true` for the rows before `after`, the last one first. */
+  readonly isReversed?: boolean;
+}
+
+interface Row {
+  readonly key: Uint8Array;
+  readonly value: Uint8Array;
+}
+
+/** A row that has passed its check, or has no checksum. */
+export interface ListedRow extends Row {
+  readonly hasSum: boolean;
+}
+
+type Query =
+  | `put${typeof BATCHES[number] | 1}`
+  | "update"
+  | "setSum"
+  | "remove"
+  | "get"
+  | "range"
+  | "reversed"
+  | "keys"
+  | "count"
+  | Side
+  | `${Side}InOrder`;
+/** The last row before a key, or the first one from it on. */
+type Side = "before" | "from";
+
+function queriesOf(table: string, hasSums: boolean): Record<Query, string> {
+  const sum = hasSums ? "sum" : "NULL";
+  const keySum = `${sum} >> 32`;
+  // A damaged integer can be too large for JavaScript.
+  const content = `value, CAST(${sum} AS REAL) AS sum`;
+  const range = `FROM ${table} WHERE key >= ${KEY} AND key < ? ORDER BY key`;
+  const put = (rows: number): string =>
+    `INSERT OR IGNORE INTO ${table} (key, value${
+      hasSums ? ", sum" : ""
+    }) VALUES ${Array(rows).fill(hasSums ? "(?, ?, ?)" : "(?, ?)").join(", ")}`;
+  const nearest = (is: string, key = KEY, alias = ""): string =>
+    `FROM ${table} ${alias} WHERE key ${is} ${key} ORDER BY key ${
+      is === "<" ? "DESC" : ""
+    } LIMIT 1`;
+  const side = `SELECT key, ${keySum} AS keySum`;
+  // A damaged pointer leads to a sound row of another place. Then a search for that row finds a nearer one, or the row
+  // beyond it is out of order.
+  const inOrder = (is: string, back: string): string =>
+    `${side}, (SELECT key ${nearest(back, "found.key")}) ${is} ${KEY}
+      OR (SELECT key ${nearest(is)} OFFSET 1) ${back}= found.key AS isMisplaced
+      ${nearest(is, KEY, "found")}`;
+  return {
+    put1: put(1),
+    put3: put(3),
+    put8: put(8),
+    put32: put(32),
+    // `REPLACE` would delete the row first, and its next search could meet a damaged key.
+    update: `UPDATE OR FAIL ${table} SET value = ?${
+      hasSums ? ", sum = ?" : ""
+    } WHERE key = ?`,
+    setSum:
+      `UPDATE ${table} SET sum = ? WHERE key = ${KEY} AND sum IS NULL AND value = ${KEY}`,
+    remove: `DELETE FROM ${table} WHERE key = ? AND coalesce(${keySum} = ?, 1)`,
+    get: `SELECT ${content} FROM ${table} WHERE key = ?`,
+    range: `SELECT key, ${content} ${range}`,
+    reversed: `SELECT key, ${content} ${range} DESC`,
+    keys:
+      `SELECT CAST(json_group_array(CAST(key AS TEXT)) AS BLOB) AS keys, json_group_array(keySum) AS sums FROM (${side} ${range} LIMIT ?)`,
+    count: `SELECT count(*) AS count FROM ${table} WHERE key BETWEEN ? AND ?`,
+    before: `${side} ${nearest("<")}`,
+    from: `${side} ${nearest(">=")}`,
+    beforeInOrder: inOrder("<", ">"),
+    fromInOrder: inOrder(">=", "<"),
+  };
+}
+
+/** A table, as one connection sees it. */
+export class SqliteRows {
+  /** `false` for a table of an earlier release, until the disk has room for the new column. */
+  readonly hasSums: boolean;
+  readonly #database: DatabaseSync;
+  readonly #queries: Record<Query, string>;
+  readonly #statements: Partial<Record<Query, StatementSync>> = {};
+
+  /** @param table The quoted name. */
+  constructor(database: DatabaseSync, table: string) {
+    this.hasSums = columnsOf(database, table).includes("sum");
+    this.#database = database;
+    this.#queries = queriesOf(table, this.hasSums);
+  }
+
+  /** Returns a row for each packed key. */
+  get(keys: Uint8Array<ArrayBuffer>): RawRow[] {
+    const rows: RawRow[] = [];
+    eachRow(keys, (key) => {
+      const found = this.#statement("get").get(key);
+      const value = found ? bytesOf(found.value) : null;
+      if (value) checkRow(key, value, found?.sum);
+      else if (this.#hasRows(key, successorOf(key))) throw new Damage(DISORDER);
+      rows.push({ key, value });
+    });
+    return rows;
+  }
+
+  /** Returns a page of rows. */
+  list(range: Range): ListedRow[] {
+    const { limit = Infinity, isReversed = false } = range;
+    const [start, end] = boundsOf(range);
+    const rows: ListedRow[] = [];
+    if (!this.#hasRows(start, end, isReversed)) return rows;
+    const statement = this.#statement(isReversed ? "reversed" : "range");
+    let last: Uint8Array | undefined;
+    let size = 0;
+    let isFull = false;
+    for (const row of statement.iterate(start, end)) {
+      const [key, value] = [bytesOf(row.key), bytesOf(row.value)];
+      if (last && compare(last, key) * (isReversed ? -1 : 1) >= 0) {
+        throw new Damage(DISORDER);
+      }
+      // This row has confirmed the place of the last one. For the first one, the gap does that.
+      if (isFull) return rows;
+      checkRow(key, value, row.sum);
+      rows.push({ key: last = key, value, hasSum: row.sum !== null });
+      size += key.length + value.length;
+      isFull = size >= PAGE_SIZE || rows.length >= limit;
+      if (isFull && rows.length === 1) return rows;
+    }
+    this.#checkEnd(last, isReversed ? start : end, isReversed);
+    return rows;
+  }
+
+  /** Returns the keys of `list` as JSON. That is faster, as it makes no object for each row. */
+  keys(prefix: string, after: string | undefined, limit: number): Uint8Array {
+    const [start, end] = boundsOf({
+      prefix: encoder.encode(prefix),
+      after: after === undefined ? null : encoder.encode(after),
+    });
+    if (!this.#hasRows(start, end)) return encoder.encode("[]");
+    const found = this.#statement("keys").get(start, end, limit);
+    const json = bytesOf(found?.keys);
+    // SQLite has made both arrays.
+    const keys = JSON.parse(decoder.decode(json)) as (string | null)[];
+    const sums = JSON.parse(String(found?.sums)) as unknown[];
+    keys.forEach((key, i) => {
+      if (key === null) throw new Damage("a row has no key");
+      checkKey(key, sums[i]);
+      if (i > 0 && compareText(keys[i - 1] ?? "", key) >= 0) {
+        throw new Damage(DISORDER);
+      }
+    });
+    if (keys.length < limit) {
+      this.#checkEnd(encoder.encode(keys.at(-1) ?? ""), end);
+    }
+    return json;
+  }
+
+  /** Sets and removes packed rows. The last change of a key wins. */
+  apply(packed: Uint8Array<ArrayBuffer>): void {
+    const changes: { key: Uint8Array; value: Uint8Array | null }[] = [];
+    eachRow(packed, (key, value) => changes.push({ key, value }));
+    // New rows that fall into the same gap share its check.
+    changes.sort((a, b) => compare(a.key, b.key));
+    const added: Row[] = [];
+    let gapEnd: Uint8Array | undefined;
+    for (const [i, { key, value }] of changes.entries()) {
+      if (compare(key, changes[i + 1]?.key ?? END) === 0) continue;
+      if (!gapEnd || compare(key, gapEnd) >= 0) {
+        this.#put(added.splice(0));
+        const isRemoved = value === null &&
+          this.#statement("remove").run(key, keySumOf(key)).changes > 0;
+        if (isRemoved) continue;
+        gapEnd = keyOf(this.#statement("from").get(key)) ?? END;
+        if (compare(key, gapEnd) === 0) {
+          if (value === null) throw new Damage(DISORDER);
+          const sum = this.hasSums ? [sumOf(key, value)] : [];
+          this.#change(1, "update", [value, ...sum, key]);
+          continue;
+        }
+        keyOf(this.#statement("before").get(key));
+      }
+      if (value) added.push({ key, value });
+    }
+    this.#put(added);
+  }
+
+  /** Gives rows their checksums, unless they have changed. */
+  setSums(rows: readonly Row[]): void {
+    for (const { key, value } of rows) {
+      this.#statement("setSum").run(sumOf(key, value), key, value);
+    }
+  }
+
+  /** Inserts sorted rows into one gap. */
+  #put(rows: readonly Row[]): void {
+    for (let at = 0; at < rows.length;) {
+      const count = BATCHES.find((size) => size <= rows.length - at) ?? 1;
+      const cells: (Uint8Array | number)[] = [];
+      for (const { key, value } of rows.slice(at, at += count)) {
+        cells.push(key, value);
+        if (this.hasSums) cells.push(sumOf(key, value));
+      }
+      this.#change(count, `put${count}`, cells);
+    }
+    const [first, last] = [rows[0], rows.at(-1)];
+    if (!first || !last || first === last) return;
+    // Each insert changes the path of the next search, which may then meet a damaged key.
+    const found = this.#statement("count").get(first.key, last.key);
+    if (found?.count !== rows.length) throw new Damage(DISORDER);
+  }
+
+  #change(rows: number, query: Query, cells: (Uint8Array | number)[]): void {
+    const { changes } = this.#statement(query).run(...cells);
+    if (changes < rows) throw new Damage(DISORDER);
+  }
+
+  /** Checks the gap at which a range begins. Returns false if the range is empty. */
+  #hasRows(start: Uint8Array, end: Uint8Array, isReversed = false): boolean {
+    const before = this.#beside("before", isReversed ? end : start);
+    const from = this.#beside("from", isReversed ? end : start);
+    return isWithin(
+      isReversed ? before : from,
+      isReversed ? start : end,
+      isReversed,
+    );
+  }
+
+  /** Checks that a range has no row beyond `last`. In Deno, an iterator ends at a damaged page without an error. */
+  #checkEnd(
+    last: Uint8Array | undefined,
+    bound: Uint8Array,
+    isReversed = false,
+  ): void {
+    const next = last &&
+      (isReversed
+        ? this.#beside("before", last)
+        : this.#beside("from", successorOf(last)));
+    if (last && !isWithin(next, bound, isReversed)) return;
+    throw new Damage("some rows cannot be read");
+  }
+
+  #beside(side: Side, key: Uint8Array): Uint8Array | undefined {
+    const row = this.#statement(`${side}InOrder`).get(key, key, key);
+    const found = keyOf(row);
+    if (row?.isMisplaced) throw new Damage(DISORDER);
+    return found;
+  }
+
+  #statement(query: Query): StatementSync {
+    return this.#statements[query] ??= this.#database.prepare(
+      this.#queries[query],
+    );
+  }
+}
+
+/** Returns the checked key of a row beside a gap. */
+function keyOf(row?: Record<string, unknown>): Uint8Array | undefined {
+  const key = row && bytesOf(row.key);
+  if (key) checkKey(key, row?.keySum);
+  return key;
+}
+
+function bytesOf(cell: unknown): Uint8Array {
+  if (cell instanceof Uint8Array) return cell;
+  throw new Damage("a row is not bytes");
+}
+
+/** Returns true if a key comes before the bound at which a range ends. */
+function isWithin(
+  key: Uint8Array | undefined,
+  bound: Uint8Array,
+  isReversed: boolean,
+): boolean {
+  return key !== undefined && compare(key, bound) < 0 !== isReversed;
+}
+
+/** Returns the lowest key of a range, and the first one above it. */
+function boundsOf(
+  { prefix = new Uint8Array(0), after, isReversed }: Range,
+): [start: Uint8Array, end: Uint8Array] {
+  const end = followedBy(prefix, 255);
+  if (!after) return [prefix, end];
+  if (isReversed) return [prefix, compare(after, end) < 0 ? after : end];
+  return [compare(after, prefix) < 0 ? prefix : successorOf(after), end];
+}
+
+/** No key is between a key and the same one with a zero at its end. */
+function successorOf(key: Uint8Array): Uint8Array {
+  return followedBy(key, 0);
+}
+
+function followedBy(key: Uint8Array, byte: number): Uint8Array {
+  // It comes from a pool. Passing a new short array to SQLite costs more than a search.
+  const longer = Buffer.allocUnsafe(key.length + 1);
+  longer.set(key);
+  longer[key.length] = byte;
+  return longer;
+}
+
+function compare(one: Uint8Array, other: Uint8Array): number {
+  const length = Math.min(one.length, other.length);
+  for (let i = 0; i < length; i++) {
+    const order = (one[i] ?? 0) - (other[i] ?? 0);
+    if (order !== 0) return order;
+  }
+  return one.length - other.length;
+}
