@@ -87,6 +87,8 @@ export interface NodeView {
   readonly outageTime: number;
   /** A sentence about a snapshot that slows the writes to its database, if there is one. */
   readonly oldSnapshot?: string;
+  /** A sentence about each of its damaged files, if there are any. */
+  readonly damage?: readonly string[];
   /** The state of each class of objects on the node. */
   readonly objects: readonly {
     readonly name: string;
@@ -172,6 +174,7 @@ export function viewOf<E extends object>(
     ...snapshotIn(
       databases.find((one) => one.snapshots.old)?.snapshots.old?.problem,
     ),
+    ...damageIn(scope && [...internalsOf(scope).node.damagedFiles.values()]),
     totals: features.map(({ name, counters }) =>
       totalsIn({ ...counters, name })
     ),
@@ -281,6 +284,7 @@ export function readView(text: unknown): NodeView | null {
       }),
     })),
     ...snapshotIn(view["oldSnapshot"]),
+    ...damageIn(view["damage"]),
     totals: listIn(view["totals"]).map(propertiesOf).map(totalsIn),
     warnings: listIn(view["warnings"]).map(propertiesOf).map((
       { level, message, age },
@@ -330,6 +334,11 @@ function countersIn(counters: Properties): NodeView["counters"] {
 function snapshotIn(value: unknown): { readonly oldSnapshot?: string } {
   const oldSnapshot = textIn(value);
   return oldSnapshot ? { oldSnapshot } : {};
+}
+
+function damageIn(value: unknown): Pick<NodeView, "damage"> {
+  const damage = listIn(value).map((text) => textIn(text));
+  return damage.length > 0 ? { damage } : {};
 }
 
 function totalsIn(counters: Properties): Totals {

@@ -5,6 +5,7 @@ import { namesOf, plainName } from "./names.ts";
 import { objectProblems } from "./object_problems.ts";
 import { diagnose, type Diagnosis } from "./outages.ts";
 import {
+  damagedFiles,
   lostLinks,
   type Problem,
   type RecentTroubles,
@@ -70,6 +71,7 @@ export class Monitor {
       return { sent: rateOf("sent"), received: rateOf("received") };
     });
     const problems = [
+      ...damagedFiles(cluster),
       ...objectProblems(cluster, features),
       ...workProblems(cluster),
       ...lostLinks(cluster),

@@ -54,6 +54,15 @@ const SYMPTOMS: { readonly [counter: string]: Problem["symptom"] } = {
   deliveriesFailed: "errors",
 };
 
+export function damagedFiles({ nodes }: ClusterView): Problem[] {
+  return nodes.flatMap(({ id, view }) =>
+    (view?.damage ?? []).map((text) => ({
+      isSevere: true,
+      parts: ["On ", { node: id }, `, ${text}`],
+    }))
+  );
+}
+
 export function lostLinks({ nodes }: ClusterView): Problem[] {
   const byNode = new Map<string, { from: string[]; why: string }>();
   for (const { id, view } of nodes) {
