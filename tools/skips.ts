@@ -39,6 +39,7 @@ const EXPECTED: Readonly<
 /** The Debian packages that tests need, with a program of each. */
 const PACKAGES: Readonly<Record<string, string>> = {
   "chromium": "chromium",
+  "gcc": "cc",
   "git": "git",
   "iproute2": "ip",
   "nats-server": "nats-server",
