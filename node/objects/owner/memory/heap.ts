@@ -38,6 +38,17 @@ export function readHeap(reserve: number | "auto" = "auto"): Heap {
   };
 }
 
+/** Returns the share of V8's old generation that is in use; 0 in other runtimes. */
+export function readOldShare(): number {
+  const { process } = globalThis;
+  if (!process?.getBuiltinModule || process.versions["bun"]) return 0;
+  const { used, limit } = readHeap();
+  const recent = process.getBuiltinModule("node:v8").getHeapSpaceStatistics()
+    .filter((space) => space.space_name.startsWith("new_"))
+    .reduce((sum, space) => sum + space.space_used_size, 0);
+  return (used - recent) / limit;
+}
+
 /**
  * Returns an upper bound of V8's young generation, in bytes. It is a part of the limit, but objects cannot stay there.
  * No API reveals it, so this follows V8: three semi-spaces, whose size is a power of two.

@@ -11,6 +11,8 @@ import type { Scope } from "../../../behaviours/scope.ts";
 import { internalsOf, perNode } from "../../../behaviours/scope_internals.ts";
 import { OutageError } from "../../replication/quorum.ts";
 import { type Heap, readHeap } from "./heap.ts";
+import { HeapGuard } from "./heap_guard.ts";
+import { warnEvery } from "../../../common/warnings.ts";
 
 const MIB = 1_048_576;
 /** Costs up to which the default budget does not read the heap, and those that may be added between two readings. */
@@ -28,6 +30,9 @@ const PER_CHECK = 1_000;
 
 const NO_ROOM =
   "calls and alarms wait for memory: the objects in it are busy, or still loading. Make fewer calls at a time, or raise `maxMemory` or the limit of the heap";
+
+const HEAP_FULL =
+  "the heap is almost full, so idle objects are evicted early. If their fields are large, give their class a low `maxMemory`; otherwise raise the limit of the heap";
 
 /** Estimates the memory of an object with rows of some length, in bytes. Rows are held both encoded and decoded. */
 export function costOf(length: number, rows = 0): number {
@@ -74,6 +79,8 @@ interface Load extends PromiseWithResolvers<boolean> {
 }
 
 export class MemoryBudget {
+  /** Lives as long as the budget. */
+  guard: HeapGuard | null = null;
   readonly #clock: Clock;
   readonly #given: number | undefined;
   readonly #readHeap: () => Heap;
@@ -133,25 +140,46 @@ export class MemoryBudget {
 
   /** Evicts idle objects while the budget is exceeded. */
   trim(attempts: number = PER_LOAD): void {
+    this.#evict(attempts, false);
+  }
+
+  /** Evicts the least recently used third of the objects, whatever their costs. Returns false if none of them is idle. */
+  shed(): boolean {
+    const ring = this.#ring;
+    let count = 0;
+    for (let one = ring.newer; one !== ring; one = one.newer) count++;
+    const hasEvicted = this.#evict(Math.ceil(count / 3), true);
+    if (this.#leaving.size > 0) {
+      this.#cancelCheck ??= this.#clock.after(INTERVAL, () => this.#check());
+    }
+    return hasEvicted;
+  }
+
+  #evict(attempts: number, isForced: boolean): boolean {
     // An `onIdle` can call another object.
-    if (this.#isTrimming) return;
+    if (this.#isTrimming) return false;
+    let hasEvicted = false;
     this.#isTrimming = true;
     const ring = this.#ring;
     let firstBusy: Resident | undefined;
     while (
       attempts-- > 0 &&
-      this.#isFull(this.#total + this.#loading - this.#leavingCost)
+      (isForced ||
+        this.#isFull(this.#total + this.#loading - this.#leavingCost))
     ) {
       const oldest = ring.newer;
       if (oldest === ring || oldest === firstBusy) break;
       oldest.unlink();
       this.#leaving.set(oldest, this.#clock.now());
       this.#leavingCost += oldest.cost;
-      if (oldest.evict()) continue;
-      firstBusy ??= oldest;
-      this.touch(oldest);
+      if (oldest.evict()) hasEvicted = true;
+      else {
+        firstBusy ??= oldest;
+        this.touch(oldest);
+      }
     }
     this.#isTrimming = false;
+    return hasEvicted;
   }
 
   /**
@@ -260,13 +288,26 @@ const sharedBudgetOf = perNode(newBudget);
 
 /** Returns the budget of a feature with the option `maxMemory`, or without it. */
 export function budgetOf(
-  scope: Pick<Scope, "clock">,
+  scope: Pick<Scope, "clock" | "logger">,
   limit: number | undefined,
 ): MemoryBudget {
   return limit === undefined ? sharedBudgetOf(scope) : newBudget(scope, limit);
 }
 
-function newBudget(scope: Pick<Scope, "clock">, limit?: number): MemoryBudget {
+function newBudget(
+  scope: Pick<Scope, "clock" | "logger">,
+  limit?: number,
+): MemoryBudget {
   const { heapReserve } = internalsOf(scope).node;
-  return new MemoryBudget(scope.clock, limit, () => readHeap(heapReserve));
+  const budget = new MemoryBudget(
+    scope.clock,
+    limit,
+    () => readHeap(heapReserve),
+  );
+  budget.guard = new HeapGuard(() => {
+    const hasEvicted = budget.shed();
+    if (hasEvicted) warnEvery(scope, 60_000, "full heap", HEAP_FULL);
+    return hasEvicted;
+  });
+  return budget;
 }

@@ -1,0 +1,25 @@
+import { assertEquals } from "@std/assert";
+import { HeapGuard } from "./heap_guard.ts";
+
+/** The use of the heap after each full collection, and those at which objects are evicted, in percent. */
+const COURSES: Record<string, [shares: number[], evictions: number[]]> = {
+  "a tight but steady heap evicts nothing": [[10, 82, 84, 83, 85, 84], []],
+  "nor does one that grows fast, and has room": [[10, 40, 75, 76], []],
+  "evictions that free memory go on": [[60, 72, 84, 60, 72, 84], [84, 84]],
+  "an eviction that frees nothing is the last": [[91, 91, 92, 91, 92], [91]],
+  "unless the heap grows further": [[91, 91, 92, 94], [91, 94]],
+  "the end of a peak is no success": [[83, 92, 83, 83, 92, 83], [92]],
+  "an eviction may show only in the second collection": [[88, 91, 94, 60], [
+    91,
+  ]],
+};
+
+for (const [name, [shares, evictions]] of Object.entries(COURSES)) {
+  Deno.test(name, () => {
+    const seen: number[] = [];
+    let share = 0;
+    const guard = new HeapGuard(() => seen.push(share) > 0);
+    for (share of shares) guard.collected(share / 100);
+    assertEquals(seen, evictions);
+  });
+}

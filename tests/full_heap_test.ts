@@ -1,0 +1,19 @@
+import { assert, assertEquals, assertMatch } from "@std/assert";
+import { TEST_CONFIG } from "../tools/members.ts";
+
+Deno.test("a server survives fields that exceed its heap, and names an object that grows towards it", async () => {
+  const { success, stdout } = await new Deno.Command(Deno.execPath(), {
+    args: [
+      "run",
+      "-A",
+      `--config=${TEST_CONFIG}`,
+      "--v8-flags=--max-old-space-size=128",
+      import.meta.resolve("./harness/full_heap_program.ts"),
+    ],
+    stderr: "inherit",
+  }).output();
+  const log = new TextDecoder().decode(stdout);
+  assert(success, log);
+  assertMatch(log, /the heap is almost full/);
+  assertEquals(log.match(/Page ".*" may need/g), ['Page "album" may need']);
+});
