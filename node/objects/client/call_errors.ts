@@ -96,6 +96,18 @@ interface WaitingCall {
   readonly isMissing: boolean;
   readonly isKeyed: boolean;
   readonly isRead: boolean;
+  /** Number of owners that were lost before they answered it. */
+  readonly losses: number;
+}
+
+/** Says that a call may be why its owners were lost; `null` if they are too few for that. */
+export function suspicionOf(
+  { title, method }: CallTitle,
+  losses: number,
+): string | null {
+  return losses < 2
+    ? null
+    : `${method}() of ${title} may crash its servers, or has run beside work that does: ${losses} were lost before they answered it`;
 }
 
 /** Returns the error of a call without an answer in time. */
@@ -107,8 +119,11 @@ export function timedOut(
   const why = situation.known ??
     (situation.hasTable ? whyNoAnswer(call, situation) : whyNoTable(situation));
   const advice = situation.isDefined ? retryAdvice(call) : "";
+  const suspicion = suspicionOf({ title, method }, call.losses);
   return new TimeoutError(
-    `Call of ${method}() of ${title} got no answer in time: ${why}${advice}`,
+    `Call of ${method}() of ${title} got no answer in time: ${why}${advice}${
+      suspicion ? `. ${suspicion}` : ""
+    }`,
   );
 }
 

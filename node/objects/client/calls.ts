@@ -9,6 +9,8 @@ import { pause } from "@devts/routing/clock";
 import { backoff } from "@devts/routing/internal";
 import { outsideRequest } from "../../common/async_context.ts";
 import { IdMap } from "../../common/id_map.ts";
+import { LogLimiter } from "../../common/log_limiter.ts";
+import { DELIVER, DELIVERED } from "../outbox/durable_calls.ts";
 import { sharedTimers } from "../../common/shared_timers.ts";
 import type { Tracer } from "../../common/tracer.ts";
 import type { OpenCall as Settling } from "../../common/watched_promise.ts";
@@ -42,6 +44,7 @@ import {
   frozenAtExit,
   interrupted,
   refusedCall,
+  suspicionOf,
   timedOut,
   tooLong,
 } from "./call_errors.ts";
@@ -168,6 +171,10 @@ interface OpenCall extends Settling<unknown>, HeldCall {
   /** The epoch that it was sent to, and when. */
   epoch: number;
   sentAt: number;
+  /** `true` if another node has not replied to the last attempt. */
+  isUnanswered: boolean;
+  /** Number of owners that were lost in that state. */
+  losses: number;
 }
 
 /** The calls of this node. */
@@ -188,6 +195,7 @@ export class Calls implements CallTarget {
     if (isOpen) this.#send(call, undefined, undefined, true);
   });
   readonly #outages: Outages;
+  readonly #lossLog: LogLimiter;
   /** The nodes of hosts, as strings whose hashes are known. */
   readonly #nodes = new Map<string, string>();
   #last = 0;
@@ -208,6 +216,7 @@ export class Calls implements CallTarget {
     this.#clock = scope.clock;
     this.#encoder = new Encoder(scope.codec, scope.logger);
     this.#outages = new Outages(scope);
+    this.#lossLog = new LogLimiter(scope.clock);
     this.#caller = Math.floor(scope.random() * 2 ** 48).toString(36);
     this.#channel = new CallChannel(this, {
       scope,
@@ -301,6 +310,8 @@ export class Calls implements CallTarget {
         isHeld: false,
         epoch: 0,
         sentAt: 0,
+        isUnanswered: false,
+        losses: 0,
       };
       this.#open.set(ticket, call);
       call.all.add(number);
@@ -334,7 +345,9 @@ export class Calls implements CallTarget {
 
   receive(ticket: number, from: string, reply: Reply): void {
     const call = this.#open.get(ticket);
-    if (call?.node === from) this.#replied(call, reply);
+    if (call?.node !== from) return;
+    call.isUnanswered = false;
+    this.#replied(call, reply);
   }
 
   lost(tickets: readonly number[]): void {
@@ -514,7 +527,12 @@ export class Calls implements CallTarget {
     if (!entry || node === "") return void call.attempts++;
     const { epoch } = entry;
     const method = sentMethodOf(call);
-    if (epoch !== call.epoch) call.refusals = 0;
+    if (epoch !== call.epoch) {
+      call.refusals = 0;
+      // An owner that stops cleanly replies, but the news of its handoff can arrive first.
+      if (call.isUnanswered && entry.last === "") this.#countLoss(call);
+    }
+    call.isUnanswered = node !== scope.id;
     const id = withHandler(this.#idOf(call, now), call.handlerLine);
     const here = node === scope.id ? owned.get(partition) : undefined;
     if (here?.quorum.epoch === epoch) {
@@ -542,6 +560,14 @@ export class Calls implements CallTarget {
       trace,
       this.#open.nextId(),
     );
+  }
+
+  /** Names a call whose owners keep failing. It does not pause, as the calls beside it lose the same owners. */
+  #countLoss(call: OpenCall): void {
+    const { isOwnClass, scope } = this.#context;
+    if (isOwnClass || [DELIVER, DELIVERED].includes(call.method)) return;
+    const line = suspicionOf(this.#titleOf(call), ++call.losses);
+    if (line && this.#lossLog.pass() !== null) scope.logger.warn(line);
   }
 
   /** Gives a call another ticket, so that replies to earlier attempts are ignored. */

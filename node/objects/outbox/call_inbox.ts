@@ -14,6 +14,8 @@ import {
 
 /** Begins the name of the receipt of a call. Its value is the time of the call, in ms since 1970. */
 const RECEIPTS = `${RESERVED}call/`;
+/** Begins the name of the mark of a call: see `call_losses.ts`. Marks share the hold and the sweep of receipts. */
+export const MARKS: string = `${RECEIPTS}mark/`;
 /** Time for which a receipt stays that nobody confirms, or whose call is in a backup, in ms. */
 const KEEP = 30 * 86_400_000;
 
@@ -31,7 +33,8 @@ export function hasReceipts(store: KeyStore): boolean {
 
 /** Deletes the receipts that have expired by a time in ms since 1970. */
 export function sweepReceipts(store: KeyStore, now: number): void {
-  for (const [row, at] of store.entries<number>(RECEIPTS)) {
+  for (const [row, value] of store.entries<number | { at: number }>(RECEIPTS)) {
+    const at = typeof value === "number" ? value : value.at;
     if (at <= now - KEEP) store.delete(row);
   }
 }

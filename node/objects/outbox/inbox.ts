@@ -28,6 +28,18 @@ export interface Delivery<Item> {
   readonly generation: number;
   readonly entries: readonly (readonly [id: string, item: Item])[];
   readonly confirmed: readonly Confirmation[];
+  /** `true` if some entries may have been sent to a server that has not answered. */
+  readonly isRepeated?: boolean;
+  /** For the ids of paused calls that an operator retries: the `losses` of that pause. */
+  readonly resumed?: Readonly<Record<string, number>>;
+}
+
+/** The pause of a call that may crash its servers. */
+export interface Pause {
+  /** Number of servers in a row that were lost while it ran. */
+  readonly losses: number;
+  /** Time after which to send it again, in ms. */
+  readonly time: number;
 }
 
 /** The answer to a {@linkcode Delivery}. */
@@ -40,6 +52,8 @@ export interface DeliveryResult {
   readonly receipt: string;
   /** Why it has not taken the next entry, if that entry is the cause. The entries of other sources can still follow. */
   readonly why?: string;
+  /** Accompanies `why` if that entry pauses. */
+  readonly pause?: Pause;
 }
 
 interface Generation {

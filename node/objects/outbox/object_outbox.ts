@@ -7,7 +7,8 @@ import { TimeoutError } from "../api/errors.ts";
 import { OutageError } from "../replication/quorum.ts";
 import { RESERVED } from "../built_in/reserved_rows.ts";
 import { type Item, laneOf, NO_TARGET, partsOf, titleOf } from "./addresses.ts";
-import { MAX_ENTRIES, type Offer, type Sender } from "./sender.ts";
+import type { Pause } from "./inbox.ts";
+import { MAX_ENTRIES, type Offer, PausedError, type Sender } from "./sender.ts";
 import type { StuckItems } from "./stuck_items.ts";
 
 /** Name of the row with the {@linkcode Alarms}. A key has it while it has items. */
@@ -63,6 +64,8 @@ export interface Source {
   readonly signal: AbortSignal;
   /** Resolves once all changes so far are committed, or to false if the object has ended before. */
   committed(): Promise<boolean>;
+  /** Asks for a write of the key. */
+  change(): boolean;
 }
 
 /** The dependencies of an {@linkcode ObjectOutbox}. */
@@ -93,6 +96,8 @@ export class ObjectOutbox {
   /** For each feature: the number of those, and the lanes that wait for their turn. One that is down stops no other. */
   readonly #turns = new Map<string, { busy: number; queued: Set<string> }>();
   readonly #waiters = new Set<Waiter>();
+  /** For each lane: the last row that a server may have got without answering. Its call may have crashed that server. */
+  #unanswered: Map<string, string> | null = null;
   #count: number;
   #bytes: number;
   #retry: number;
@@ -124,6 +129,7 @@ export class ObjectOutbox {
     this.#context = context;
     const stored = source.store.get<Alarms>(ALARMS);
     const rows = stored ? source.store.names(ITEMS, {}) : [];
+    for (const row of rows) this.#noteUnanswered(laneOfRow(row), row);
     this.#count = rows.length;
     this.#bytes = this.#lengthOf(rows);
     this.#retry = stored?.retry ?? 0;
@@ -217,10 +223,10 @@ export class ObjectOutbox {
     const { store } = this.#source;
     if (this.#count === 0 || this.#retry > this.#context.wallClock()) return;
     this.#planRetry(this.#failures + 1);
-    this.beforeWrite(own);
     for (const lane of new Set(store.names(ITEMS, {}).map(laneOfRow))) {
-      this.#start(lane);
+      if (!this.#start(lane)) this.#retryAfterPause(lane);
     }
+    this.beforeWrite(own);
   }
 
   /** Resolves once the targets have all present items. Rejects as soon as one refuses, or the object ends. */
@@ -250,6 +256,8 @@ export class ObjectOutbox {
       this.#context.stuck.delete(key, lane);
       this.#context.dropped(message);
     }
+    const failed = this.#context.stuck.get(key, lane);
+    if (failed) failed.isReleased = true;
     this.#enqueue(lane);
     return true;
   }
@@ -268,13 +276,28 @@ export class ObjectOutbox {
     this.#retry = Math.ceil(this.#context.wallClock() + wait);
   }
 
-  /** Sends the items of a lane, unless its method has just failed. */
-  #start(lane: string): void {
+  /** Moves the retry to the end of a lane's pause, so that calls that were lost together run apart. Returns true if that is earlier. */
+  #retryAfterPause(lane: string): boolean {
+    const failed = this.#context.stuck.get(this.#source.key, lane);
+    if (!failed?.pause || failed.retryAt >= this.#retry) return false;
+    this.#retry = Math.ceil(failed.retryAt);
+    return true;
+  }
+
+  #noteUnanswered(lane: string, row: string): void {
+    if (row > (this.#unanswered?.get(lane) ?? "") && isKeyed(lane)) {
+      (this.#unanswered ??= new Map()).set(lane, row);
+    }
+  }
+
+  /** Sends the items of a lane. Returns false if it does not, as its method has just failed. */
+  #start(lane: string): boolean {
     const { stuck, wallClock } = this.#context;
     const failed = isKeyed(lane) && stuck.get(this.#source.key, lane);
     const isPaused = failed && wallClock() < failed.retryAt &&
       failed.retryAt < wallClock() + MAX_RETRY;
     if (!isPaused) this.#enqueue(lane);
+    return !isPaused;
   }
 
   #enqueue(lane: string): void {
@@ -323,6 +346,15 @@ export class ObjectOutbox {
       await sender.send(offer).finally(() => offer?.deleted);
     } catch (error) {
       if (source.signal.aborted) return onEnd();
+      if (error instanceof PausedError) {
+        this.#failed(lane, error.message, true, error.pause);
+        return source.store.undo.after(() => {
+          if (!source.signal.aborted && this.#retryAfterPause(lane)) {
+            source.change();
+          }
+          onEnd();
+        });
+      }
       const isOutage = error instanceof OutageError ||
         error instanceof TimeoutError;
       this.#failed(lane, reasonOf(error), isOutage);
@@ -338,7 +370,7 @@ export class ObjectOutbox {
     );
   }
 
-  #failed(lane: string, error: string, isOutage: boolean): void {
+  #failed(lane: string, error: string, isOutage: boolean, pause?: Pause): void {
     const { key, store, title } = this.#source;
     const { stuck, wallClock, outboxFailed } = this.#context;
     const [first] = store.list<ItemRow>(prefixOf(lane), { first: 1 });
@@ -352,13 +384,15 @@ export class ObjectOutbox {
       id,
       method: typeof method === "string" ? method : "",
       error,
+      pause,
     }, wallClock());
     const message =
       `${this.#count} items of ${title} wait in its outbox, as it cannot publish to ${
         titleOf(address)
       }: ${error}`;
     this.#rejectWaiters(lane, message, isOutage);
-    outboxFailed(message);
+    // A single loss says little about the call.
+    if (pause?.losses !== 1) outboxFailed(message);
   }
 
   /** An outage is no refusal, so it rejects only the waiters whose callers have given up. */
@@ -394,9 +428,15 @@ export class ObjectOutbox {
       first: over < 0 ? MAX_ENTRIES : Math.max(1, over),
     });
     const instance = this.#context.instance?.number;
+    const failed = this.#context.stuck.get(source.key, lane);
     const offer: OwnOffer = {
       address,
       sender,
+      isRepeated: this.#unanswered?.has(lane) === true,
+      resumed: failed?.isReleased && failed.pause
+        ? { [failed.id]: failed.pause.losses }
+        : undefined,
+      unanswered: () => this.#noteUnanswered(lane, rows.at(-1)?.[0] ?? ""),
       entries: rows.map(([row, [id, item]]) => {
         return { id, item, size: store.bytesOf(row)?.length ?? 0 };
       }),
@@ -440,6 +480,8 @@ export class ObjectOutbox {
     const { store } = this.#source;
     this.#bytes -= this.#lengthOf(rows);
     for (const row of rows) this.#count -= Number(store.delete(row));
+    const unanswered = this.#unanswered?.get(lane);
+    if (unanswered && !store.has(unanswered)) this.#unanswered?.delete(lane);
     for (const { last, resolve } of this.#waiters) {
       if (rows.includes(last.get(lane) ?? "")) last.delete(lane);
       if (last.size === 0) resolve();

@@ -3,7 +3,7 @@ import type { Scope } from "../../behaviours/scope.ts";
 import { outsideRequest } from "../../common/async_context.ts";
 import { Fifo } from "../../common/fifo.ts";
 import { nextTurn } from "../../common/turns.ts";
-import type { Confirmation, Delivery, DeliveryResult } from "./inbox.ts";
+import type { Confirmation, Delivery, DeliveryResult, Pause } from "./inbox.ts";
 import type { Origins } from "./origins.ts";
 
 /** Maximum number of entries in a delivery. */
@@ -44,6 +44,11 @@ export interface Entry {
 /** The leading entries of an object's outbox. They are committed. */
 export interface Offer {
   readonly entries: readonly Entry[];
+  /** As in a {@linkcode Delivery}. */
+  readonly isRepeated?: boolean;
+  readonly resumed?: Delivery<unknown>["resumed"];
+  /** Notes that a server may have got the entries, and has not answered. */
+  unanswered?(): void;
   /** Returns true if no other node could own the object at some time since the `view` of the sender last changed. */
   isCurrent(): boolean;
   /** Returns true if a backup of the object has the first entry. */
@@ -52,14 +57,26 @@ export interface Offer {
   remove(count: number): Promise<boolean>;
 }
 
+/** Thrown if the target lets the next entry pause. */
+export class PausedError extends Error {
+  readonly pause: Pause;
+
+  constructor(why: string, pause: Pause) {
+    super(why);
+    this.pause = pause;
+  }
+}
+
 interface Waiting extends Omit<PromiseWithResolvers<void>, "promise"> {
   readonly offer: Offer;
 }
 
 /** The parts of the target's scope that a {@linkcode Sender} uses. */
 export interface SenderScope extends Pick<Scope, "clock" | "signal"> {
-  /** Does work after a time in ms, unless the scope has closed by then. */
+  /** Does work after a time in ms. A shutdown may do it earlier, or cancel it. */
   later(delay: number, work: () => void): void;
+  /** Lets a shutdown wait a moment for work. */
+  finish?(work: Promise<void>): void;
 }
 
 /** The connection of a node's objects to one target. It has one delivery under way. */
@@ -97,21 +114,31 @@ export class Sender {
     });
   }
 
-  async #run(): Promise<void> {
+  #run(): void {
     if (this.#isRunning) return;
     this.#isRunning = true;
+    const running = this.#deliverAll();
+    this.#scope.finish?.(running);
+  }
+
+  async #deliverAll(): Promise<void> {
     // Objects whose changes shared a commit share a delivery.
-    await nextTurn(this.#scope.clock);
+    if (this.#waiting.size > 0) await nextTurn(this.#scope.clock);
     do {
       const batch = this.#nextBatch();
       try {
         await this.#deliver(batch);
       } catch (error) {
+        for (const [{ offer }] of batch) offer.unanswered?.();
         // All would fail alike, one batch after the other. Their alarms retry.
         for (const [{ reject }] of batch) reject(error);
         for (const { reject } of this.#waiting.takeAll()) reject(error);
       }
-    } while (this.#waiting.size > 0);
+    } while (
+      this.#waiting.size > 0 ||
+      // Their time has come during this delivery.
+      this.#confirmed.length > 0 && !this.#isConfirmPlanned
+    );
     this.#isRunning = false;
   }
 
@@ -139,13 +166,21 @@ export class Sender {
     const entries = batch.flatMap(([, some]) => some)
       .map(({ id, item }) => [id, item] as const);
     const confirmed = this.#confirmed.splice(0);
+    const resumed = batch.filter(([{ offer }]) => offer.resumed)
+      .flatMap(([{ offer }]) => Object.entries(offer.resumed ?? {}));
     const result = await this.target.deliver({
       epoch: this.#epoch,
       generation: this.#generation,
       entries,
       confirmed,
+      ...batch.some(([{ offer }]) => offer.isRepeated) && { isRepeated: true },
+      ...resumed.length > 0 && { resumed: Object.fromEntries(resumed) },
     });
-    const { epoch, generation, count, receipt, why } = result;
+    const { epoch, generation, count, receipt, why, pause } = result;
+    // A call follows its key to the next owner, so a crash shows only in the epoch.
+    if (epoch !== this.#epoch && this.#epoch >= 0) {
+      for (const [{ offer }] of batch) offer.unanswered?.();
+    }
     if (epoch !== this.#epoch) this.#confirmed = [];
     this.#epoch = epoch;
     this.#generation = generation;
@@ -161,12 +196,15 @@ export class Sender {
       const isRemoved = taken === 0 || offer.remove(taken);
       if (taken === length || isPast) resolve();
       else if (why !== undefined) {
-        reject(new Error(why));
+        reject(pause ? new PausedError(why, pause) : new Error(why));
         isPast = true;
       }
       return isRemoved;
     });
-    if (receipt !== "") this.#confirm([receipt, saved], removed);
+    if (receipt !== "") {
+      const confirming = this.#confirm([receipt, saved], removed);
+      this.#scope.finish?.(confirming);
+    }
     if (!isPast && count !== entries.length) {
       throw new Error(await this.target.whyFull?.());
     }
@@ -177,7 +215,7 @@ export class Sender {
     confirmation: Confirmation,
     removed: readonly (boolean | Promise<boolean>)[],
   ): Promise<void> {
-    const { later, signal } = this.#scope;
+    const { signal } = this.#scope;
     const epoch = this.#epoch;
     if ((await Promise.all(removed)).includes(false) || signal.aborted) return;
     if (epoch === this.#epoch && this.#confirmed.length < MAX_CONFIRMED) {
@@ -185,7 +223,7 @@ export class Sender {
     }
     if (this.#isConfirmPlanned) return;
     this.#isConfirmPlanned = true;
-    later(CONFIRM_AFTER, () => {
+    this.#scope.later(CONFIRM_AFTER, () => {
       this.#isConfirmPlanned = false;
       if (this.#confirmed.length > 0) this.#run();
     });

@@ -1,5 +1,6 @@
 /** The items of a partition that their targets have not taken. They stay listed while their objects are evicted. */
 import { backoff } from "@devts/routing/internal";
+import type { Pause } from "./inbox.ts";
 
 /** Maximum number of listed lanes. The outboxes retry further ones at each of their alarms. */
 const MAX_LANES = 10_000;
@@ -22,6 +23,10 @@ export interface StuckItem {
   /** Time of the first failed attempt of this owner, and of the next one, in ms since 1970. */
   readonly since: number;
   readonly retryAt: number;
+  /** Is set if its target lets it pause. */
+  readonly pause?: Pause | undefined;
+  /** `true` once an operator has asked for a retry. */
+  isReleased?: boolean;
 }
 
 /** The lanes of a partition whose last delivery has failed. */
@@ -48,7 +53,8 @@ export class StuckItems {
     const last = this.get(item.key, item.lane);
     if (!last && this.size >= MAX_LANES) return;
     const { attempts = 0, since = now } = last ?? {};
-    const retryAt = now + backoff(attempts, MIN_PAUSE, MAX_PAUSE);
+    const wait = item.pause?.time ?? backoff(attempts, MIN_PAUSE, MAX_PAUSE);
+    const retryAt = now + Math.min(wait, MAX_PAUSE);
     this.#lanes.set(nameOf(item.key, item.lane), {
       ...item,
       attempts: attempts + 1,

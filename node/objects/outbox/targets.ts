@@ -4,7 +4,8 @@ import { perNode } from "../../behaviours/scope_internals.ts";
 import { setBounded } from "../../common/bounded.ts";
 import { type Item, itemOf, partsOf } from "./addresses.ts";
 import type { Origins } from "./origins.ts";
-import { type OutboxTarget, Sender, type SenderScope } from "./sender.ts";
+import { type OutboxTarget, Sender } from "./sender.ts";
+import { SenderWork } from "./sender_work.ts";
 
 /** Maximum number of keys of a feature whose senders are kept. A new sender costs one further call. */
 const MAX_KEYS = 2_000;
@@ -20,30 +21,13 @@ const targetsOf = perNode<Targets>(() => ({
   keyed: new Map(),
 }));
 
-/** Returns the parts of a scope for senders. It cancels their timers when it closes, however many they are. */
-function scopeOfSenders(
-  scope: Scope<never>,
-): SenderScope {
-  const { clock, signal } = scope;
-  const timers = new Set<() => void>();
-  signal.addEventListener("abort", () => timers.forEach((cancel) => cancel()));
-  const later = (delay: number, work: () => void): void => {
-    const cancel = clock.after(delay, () => {
-      timers.delete(cancel);
-      work();
-    });
-    timers.add(cancel);
-  };
-  return { clock, signal, later };
-}
-
 /** Lets outboxes send to the feature of this scope. */
 export function offerTarget<T>(
   scope: Scope<never>,
   target: OutboxTarget<T>,
 ): void {
   const { whole } = targetsOf(scope);
-  whole.set(scope.name, new Sender(scopeOfSenders(scope), target));
+  whole.set(scope.name, new Sender(new SenderWork(scope), target));
   scope.defer(() => void whole.delete(scope.name));
 }
 
@@ -54,7 +38,9 @@ export function offerKeys<T>(
 ): void {
   const { keyed } = targetsOf(scope);
   const senders = new Map<string, Sender>();
-  const shared = scopeOfSenders(scope);
+  const shared = new SenderWork(scope);
+  // A receipt that nobody confirms would keep its key for 30 days, even after `store.clear()`.
+  shared.flushAtShutdown();
   keyed.set(scope.name, (key) => {
     const sender = senders.get(key) ?? new Sender(shared, targetOf(key));
     setBounded(senders, key, sender, MAX_KEYS);

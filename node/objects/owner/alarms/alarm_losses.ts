@@ -17,8 +17,8 @@ const MAX_PAUSE = 3_600_000;
 /** Longest time until a paused alarm is looked at again, in ms. The outbox of its object retries only then. */
 const CHECK = 30_000;
 
-interface Losses {
-  /** Number of servers in a row on which `onAlarm` has started, and not ended. */
+export interface Losses {
+  /** Number of servers in a row on which the work has started, and not ended. */
   readonly count: number;
   /** The alarm that pauses, and the end of that pause, in ms since 1970. Another alarm fires at its time. */
   readonly pause?: readonly [at: number, until: number];
@@ -28,7 +28,7 @@ interface Losses {
 export interface LossContext {
   readonly wallClock: () => number;
   readonly random: () => number;
-  /** Is called when an alarm begins a pause of some ms. */
+  /** Is called when the work begins a pause of some ms. */
   paused(losses: number, time: number): void;
 }
 
@@ -39,21 +39,32 @@ export interface LossContext {
 export function countAlarm(
   store: KeyStore,
   at: number,
+  context: LossContext,
+): number | null {
+  const save = (losses: Losses): void => store.set(LOSSES, losses);
+  return countLoss(store.get<Losses>(LOSSES), save, at, context);
+}
+
+/** Does the same as {@linkcode countAlarm} for any work, whose caller stores the losses. */
+export function countLoss(
+  losses: Losses | undefined,
+  save: (losses: Losses) => void,
+  at: number,
   { wallClock, random, paused }: LossContext,
 ): number | null {
-  const { count = 0, pause } = store.get<Losses>(LOSSES) ?? {};
+  const { count = 0, pause } = losses ?? {};
   const now = wallClock();
   const longest = Math.min(MAX_PAUSE, FIRST_PAUSE * GROWTH ** (count - 1));
   if (count > 0 && !pause) {
     const time = Math.ceil(longest * (1 + random()) / 2);
-    store.set(LOSSES, { count, pause: [at, now + time] });
+    save({ count, pause: [at, now + time] });
     paused(count, time);
     return now + Math.min(time, CHECK);
   }
   // A clock that was ahead may have planned a later end.
   const left = pause?.[0] === at ? pause[1] - now : 0;
   if (left > 0 && left <= longest) return now + Math.min(left, CHECK);
-  store.set(LOSSES, { count: count + 1 });
+  save({ count: count + 1 });
   return null;
 }
 

@@ -5,6 +5,8 @@ import { isPromise, isThenable } from "../../../common/callbacks.ts";
 import { describeThrown, reasonOf } from "../../../errors.ts";
 import type { Item } from "../../outbox/addresses.ts";
 import { CallInbox, type CallInboxContext } from "../../outbox/call_inbox.ts";
+import { CallLosses } from "../../outbox/call_losses.ts";
+import { MovedError } from "../../replication/quorum.ts";
 import {
   answerItem,
   argumentsOf,
@@ -36,6 +38,12 @@ const MAX_FAILING = 1_000;
 /** Room around a result in an answer and in the row of its step, in bytes. */
 const ANSWER_ROOM = 49_152;
 
+/** Stops the inbox at a call that must first be marked. No source sees it. */
+const UNMARKED = "unmarked";
+
+/** Says that a delivery continues once the changes of its object are committed. */
+export const MARKED: unique symbol = Symbol("marked");
+
 /** The object that durable calls run on. */
 export interface Callee {
   readonly key: string;
@@ -44,12 +52,14 @@ export interface Callee {
   post(items: readonly Item[]): void;
 }
 
-type Methods = Pick<ObjectCode, "methodOf" | "apply">;
+type Methods = Pick<ObjectCode, "methodOf" | "apply" | "isBuiltIn">;
 
 /** What durable calls need from the node of their object. */
 export interface CalleeContext extends CallInboxContext, WarningContext {
   readonly scope: CallScope;
   readonly encoder: Encoder;
+  /** Returns true once a handoff or a freeze waits for the objects. */
+  isClosing(): boolean;
   /** Counts and logs that an item will never arrive. */
   dropped(message: string): void;
   /** Logs the error of a method. */
@@ -65,6 +75,7 @@ export class CallReceiver {
   readonly #context: CalleeContext;
   readonly #scope: CallScope;
   readonly #inbox: CallInbox;
+  readonly #losses: CallLosses;
   /** Number of failures of each published call that is still retried. */
   #failures: Map<string, number> | null = null;
 
@@ -74,6 +85,7 @@ export class CallReceiver {
     this.#context = context;
     this.#scope = context.scope;
     this.#inbox = new CallInbox(callee.store, context);
+    this.#losses = new CallLosses(callee.store, context);
   }
 
   get #maxAnswer(): number {
@@ -81,8 +93,37 @@ export class CallReceiver {
     return Math.max(max - ANSWER_ROOM, max >> 1);
   }
 
-  receive(delivery: Delivery<DurableCall>): DeliveryResult {
+  receive(delivery: Delivery<DurableCall>): DeliveryResult | typeof MARKED {
+    // Built-in classes run no code of the application here, or count their losses themselves.
+    if (!this.#code.isBuiltIn && this.#losses.suspects(delivery)) {
+      return this.#receiveSuspects(delivery);
+    }
     return this.#inbox.receive(delivery, (call, id) => this.#accept(call, id));
+  }
+
+  /** Runs the leading calls that this owner has marked, and marks the next ones. */
+  #receiveSuspects(
+    delivery: Delivery<DurableCall>,
+  ): DeliveryResult | typeof MARKED {
+    const losses = this.#losses;
+    const result = this.#inbox.receive(
+      delivery,
+      (call, id) => losses.unmark(id) ? this.#accept(call, id) : UNMARKED,
+    );
+    // A refusal leaves calls that have not run.
+    for (const [id] of delivery.entries) losses.unmark(id);
+    const next = delivery.entries[result.count ?? 0];
+    if (result.why !== UNMARKED || !next) return result;
+    // A handoff would leave the mark, and count as a crash.
+    if (this.#context.isClosing()) throw new MovedError();
+    const [id, { method }] = next;
+    const why = (count: number): string =>
+      `${method}() of ${this.#callee.title} may crash its servers: ${count} in a row were lost while it ran, so it pauses`;
+    const pause = losses.mark(id, delivery, (count, time) => {
+      const seconds = Math.ceil(time / 1_000);
+      if (count > 1) this.#context.warn(`${why(count)} for ${seconds} s`);
+    });
+    return pause ? { ...result, why: why(pause.losses), pause } : MARKED;
   }
 
   /** Returns `null` if a call is over, and otherwise why its source must send it again. */

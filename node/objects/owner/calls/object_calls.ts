@@ -55,6 +55,7 @@ import {
   type Callee,
   type CalleeContext,
   CallReceiver,
+  MARKED,
 } from "./call_receiver.ts";
 import { IncomingCall } from "./incoming_call.ts";
 import { errorOf, withKeptChanges } from "./method_errors.ts";
@@ -456,7 +457,12 @@ export class ObjectCalls {
     let result: Encoded;
     this.#repeatable++;
     try {
-      result = this.#encode(call.method, await this.#runIdempotent(call, args));
+      const value = await this.#runIdempotent(call, args);
+      if (value === MARKED) {
+        const isOwned = await this.#commits.committed() && !object.isGone;
+        return isOwned ? this.#admit(call, args) : "moved";
+      }
+      result = this.#encode(call.method, value);
     } catch (error) {
       if (object.isGone || error instanceof MovedError) return "moved";
       result = this.#thrown(call.method, error);
@@ -484,14 +490,16 @@ export class ObjectCalls {
     return this.#receive(args[0] as Delivery<DurableCall>);
   }
 
-  #receive(delivery: Delivery<DurableCall>): DeliveryResult {
+  #receive(delivery: Delivery<DurableCall>): DeliveryResult | typeof MARKED {
     const object = this.#object;
     this.#receiver ??= new CallReceiver(object, this.#code, this.#context);
-    const result = this.#receiver.receive(delivery);
-    // The sweep of results then finds the key, if nobody confirms the receipts.
-    if (hasReceipts(object.store)) this.#results.hold(...RECEIPTS_HOLD);
-    else this.#results.release(RECEIPTS_HOLD[0]);
-    return result;
+    try {
+      return this.#receiver.receive(delivery);
+    } finally {
+      // The sweep of results then finds the key, if nobody confirms the receipts.
+      if (hasReceipts(object.store)) this.#results.hold(...RECEIPTS_HOLD);
+      else this.#results.release(RECEIPTS_HOLD[0]);
+    }
   }
 
   /** Logs and encodes what a method has thrown. */
