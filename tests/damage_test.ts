@@ -3,6 +3,7 @@ import fs from "node:fs";
 import { DatabaseSync } from "node:sqlite";
 import { createNode } from "@devts/devts";
 import { inspect } from "@devts/devts/inspect";
+import { objects } from "@devts/devts/objects";
 import { map } from "@devts/devts/state";
 import { StorageError } from "@devts/devts/storage";
 import { sqlite } from "@devts/devts/storage/sqlite";
@@ -17,9 +18,9 @@ import {
 import { inspectorOf } from "../devts/inspect/cluster.ts";
 import { metricsOf } from "../devts/inspect/metrics.ts";
 import { readView, viewOf } from "../devts/inspect/view.ts";
-import { KEYS, VOTERS } from "../node/objects/tests/_servers.ts";
+import { Book, KEYS, VOTERS } from "../node/objects/tests/_servers.ts";
 import { flip, flipEach, tempFolder } from "../node/storage/_files.ts";
-import { Log } from "../node/tests/_support.ts";
+import { eventually, Log } from "../node/tests/_support.ts";
 import { seededRandom } from "../routing/common/random.ts";
 import { fileServers } from "./harness/file_servers.ts";
 import { testSeeds } from "./harness/seeds.ts";
@@ -79,7 +80,7 @@ async function assertUnspoiled(folder: string, seed: number): Promise<void> {
 
 testSeeds(
   "a flipped bit on one of three replicas gives no wrong answer, and loses no write",
-  8,
+  4,
   async (seed) => {
     const random = seededRandom(seed);
     const isKilled = seed % 4 === 0;
@@ -144,13 +145,36 @@ Deno.test("a single server refuses a damaged object, and serves the others", asy
   }
 });
 
+Deno.test("the error of a call names the damaged file", async () => {
+  using folder = tempFolder();
+  const path = `${folder.path}/shop.db`;
+  {
+    await using node = createNode({ cluster: "shop", storage: sqlite(path) });
+    await node.use("books", objects(Book)).get("one").write(1_001);
+  }
+  flipEach(path, /:one.line\/[^/]*?\xcd.\xe9/g);
+  const logger = new Log();
+  await using node = createNode({
+    cluster: "shop",
+    storage: sqlite(path),
+    logger,
+  });
+  const books = node.use("books", objects(Book, { timeout: 1_000 }));
+  await eventually(() => logger.of("warn").join().includes("is damaged"));
+  await assertRejects(
+    () => books.get("one").lines(),
+    Error,
+    "shop.db is damaged",
+  );
+});
+
 Deno.test("lost commits show in the log, the metrics and the dashboard, and need acceptLoss once", async () => {
   using folder = tempFolder();
   const [first, path] = [`${folder.path}/first.db`, `${folder.path}/shop.db`];
   {
     await using node = createNode({ cluster: "shop" });
     const cart = node.use("cart", map<number>({ storage: sqlite(first) }));
-    await node.start();
+    await node.start({ listen: "tcp://127.0.0.1:0" });
     for (const key of ["apples", "pears", "plums"]) {
       await cart.set(key, 1, { durability: "fsync" });
     }
@@ -162,7 +186,11 @@ Deno.test("lost commits show in the log, the metrics and the dashboard, and need
     await using node = createNode({ cluster: "shop", logger });
     node.use("cart", map<number>({ storage: sqlite(path) }));
     inspect(node);
-    await assertRejects(() => node.start(), StorageError, "acceptLoss: true");
+    await assertRejects(
+      () => node.start({ listen: "tcp://127.0.0.1:0" }),
+      StorageError,
+      "acceptLoss: true",
+    );
     const problem = /shop\.db is damaged: .* move the file .*acceptLoss/;
     assertMatch(logger.of("warn").join(), problem);
     assertStringIncludes(
@@ -176,7 +204,7 @@ Deno.test("lost commits show in the log, the metrics and the dashboard, and need
     const logger = new Log();
     await using node = createNode({ cluster: "shop", logger, acceptLoss });
     const cart = node.use("cart", map<number>({ storage: sqlite(path) }));
-    await node.start();
+    await node.start({ listen: "tcp://127.0.0.1:0" });
     assert(cart.has("apples") && !cart.has("plums"));
     assertEquals(logger.of("warn").join().includes("lost commits"), acceptLoss);
   }

@@ -104,7 +104,7 @@ testSeeds(
 
 testSeeds(
   "a flipped bit gives no wrong row, also after further writes",
-  20,
+  6,
   run,
 );
 

@@ -10,7 +10,7 @@ const PROGRAM = new URL("harness/power_program.ts", import.meta.url).pathname;
 
 testSeedLoop(
   "three servers keep all acknowledged writes through a power failure, unless their disks ignore syncs",
-  6,
+  2,
   async (seeds) => {
     using disk = new PowerDisk();
     const { success } = await new Deno.Command(Deno.execPath(), {

@@ -65,6 +65,8 @@ export function frozenAtExit({ title, method }: CallTitle): ObjectError {
 
 /** State of the servers, as a node knows it when a call gets no answer. */
 interface Situation {
+  /** A sentence about a damaged file of this node. */
+  readonly damage?: string | undefined;
   /** This node. */
   readonly id: string;
   /** Why this node cannot be a host. */
@@ -118,10 +120,13 @@ export function timedOut(
 ): TimeoutError {
   const why = situation.known ??
     (situation.hasTable ? whyNoAnswer(call, situation) : whyNoTable(situation));
+  const cause = situation.damage
+    ? `. A possible cause is that ${situation.damage}`
+    : "";
   const advice = situation.isDefined ? retryAdvice(call) : "";
   const suspicion = suspicionOf({ title, method }, call.losses);
   return new TimeoutError(
-    `Call of ${method}() of ${title} got no answer in time: ${why}${advice}${
+    `Call of ${method}() of ${title} got no answer in time: ${why}${cause}${advice}${
       suspicion ? `. ${suspicion}` : ""
     }`,
   );

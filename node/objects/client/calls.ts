@@ -777,6 +777,7 @@ export class Calls implements CallTarget {
       id: scope.id,
       isDefined: !this.#context.isOwnClass && isDefined(scope.logger),
       failure: this.hostFailure,
+      damage: internalsOf(scope).node.damagedFiles.values().next().value,
       known: old.length > 0
         ? tooOld(new Set(old))
         : database?.explain(nodeOf(entry?.owner ?? "")) ?? null,
