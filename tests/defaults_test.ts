@@ -6,6 +6,7 @@ import {
   assertRejects,
   assertThrows,
 } from "@std/assert";
+import { drizzle } from "drizzle-orm/node-postgres";
 import pg from "pg";
 import { createNode, type Node, type NodeOptions } from "@devts/devts";
 import { define, DefinedObject, mount } from "@devts/devts/define";
@@ -15,6 +16,7 @@ import { jobs } from "@devts/devts/jobs";
 import { memoryStorage, type Storage } from "@devts/devts/storage";
 import { postgres } from "@devts/devts/storage/postgres";
 import { testClock } from "@devts/devts/testing";
+import { topic } from "@devts/devts/topics";
 import { memory } from "@devts/devts/transport/memory";
 import {
   ChildRestartError,
@@ -32,6 +34,7 @@ type Probes = {
   readonly [N in keyof OptionDefaults]: (
     defaults: Defaults,
     options: Partial<Pick<OptionDefaults, N>>,
+    databaseUrl: string,
   ) => Promise<OptionDefaults[N]>;
 };
 
@@ -44,6 +47,8 @@ const TABLE = {
   restart: [true, false],
   keepFailedChildren: [false, true],
   conflictRetry: ["function", "handler"],
+  strict: [false, true],
+  allowOpenTransaction: [true, false],
   heapReserve: [RESERVE, "auto"],
   allowLabelErrors: [true, false],
   partialFind: [false, true],
@@ -296,14 +301,59 @@ const PROBES: Probes = {
     return text.startsWith("keeps") ? "auto" : RESERVE;
   },
 
-  async conflictRetry(defaults, options) {
-    await using server = await Postgres.start();
+  async strict(defaults, options, url) {
+    await using stack = new AsyncDisposableStack();
+    const db = stack.adopt(drizzle(url), (one) => one.$client.end());
+    await using node = newNode(defaults, postgres(url));
+    const sales = node.use("sales", topic<null>());
+    await node.start();
+    await sales.publish(null);
+    const { promise, resolve } = Promise.withResolvers<boolean>();
+    sales.consumeBatches(
+      "sell",
+      (_, { once }) =>
+        once(db, async (tx, unseen) => {
+          const queries = unseen.map(() => tx.execute("select"));
+          await Promise.all(queries);
+          return queries;
+        }, options).then(() => false, () => true).then(resolve),
+    );
+    return await promise;
+  },
+
+  async allowOpenTransaction(defaults, options, url) {
+    await using stack = new AsyncDisposableStack();
+    const db = stack.adopt(new pg.Client(url), (one) => one.end());
+    await db.connect();
+    const { promise, resolve } = Promise.withResolvers<boolean>();
+    const error = (line: string): void => {
+      if (line.includes("allowOpenTransaction")) resolve(false);
+    };
+    await using node = createNode({
+      cluster: crypto.randomUUID(),
+      defaults,
+      storage: postgres(db, options),
+      transport: memory(),
+      logger: { debug() {}, info() {}, warn() {}, error },
+    });
+    const mails = node.use("mails", jobs());
+    await node.start();
+    await mails.add(null);
+    await db.query("begin");
+    const added = mails.add(null).then(() => resolve(true));
+    await promise;
+    await db.query("commit");
+    await added;
+    return await promise;
+  },
+
+  async conflictRetry(defaults, options, url) {
     await using stack = new AsyncDisposableStack();
     const db = stack.adopt(
-      new pg.Pool({ connectionString: server.url }).on("error", () => {}),
+      new pg.Pool({ connectionString: url }).on("error", () => {}),
       (one) => one.end(),
     );
-    await using node = newNode(defaults, postgres(server.url));
+    await using node = newNode(defaults, postgres(url));
     const imports = node.use("imports", jobs({ attempts: 1 }));
     await node.start();
     let [handlers, functions] = [0, 0];
@@ -324,14 +374,18 @@ const PROBES: Probes = {
 // `Object.keys` forgets the type of the keys.
 for (const name of Object.keys(TABLE) as (keyof OptionDefaults)[]) {
   const [[original, safer], probe] = [TABLE[name], PROBES[name]];
+  const needsDatabase = probe.length === 3;
   Deno.test({
     name: `defaults sets ${name}, and the option wins`,
-    ignore: name === "conflictRetry" && !POSTGRES_BIN,
+    ignore: needsDatabase &&
+      !POSTGRES_BIN,
     async fn() {
-      assertEquals(await probe(undefined, {}), original);
-      assertEquals(await probe("1.0", {}), safer);
-      assertEquals(await probe(undefined, { [name]: safer }), safer);
-      assertEquals(await probe("1.0", { [name]: original }), original);
+      await using server = needsDatabase ? await Postgres.start() : null;
+      const url = server?.url ?? "";
+      assertEquals(await probe(undefined, {}, url), original);
+      assertEquals(await probe("1.0", {}, url), safer);
+      assertEquals(await probe(undefined, { [name]: safer }, url), safer);
+      assertEquals(await probe("1.0", { [name]: original }, url), original);
     },
   });
 }

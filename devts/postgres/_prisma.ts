@@ -58,6 +58,5 @@ export function prismaClient(
 ): Client {
   return new PrismaClient({
     adapter: new PrismaPg({ connectionString, ...pool }),
-    transactionOptions: { timeout: 600_000, maxWait: 60_000 },
   });
 }

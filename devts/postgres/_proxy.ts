@@ -48,6 +48,11 @@ export class DatabaseAddress implements AsyncDisposable {
     for (const socket of this.#sockets) socket.destroy();
   }
 
+  /** Leads only new connections to another server, as a change of DNS does. */
+  pointTo(target: Target): void {
+    this.#target = target;
+  }
+
   /** Ends all connections. New ones work. */
   cut(): void {
     this.moveTo(this.#target);

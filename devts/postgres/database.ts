@@ -30,6 +30,7 @@ import {
 import { OTHER_INSTANCE } from "./migrations/002_instances.ts";
 import { prepareSchema } from "./prepare.ts";
 import {
+  anything,
   boolean,
   integer,
   number,
@@ -88,9 +89,9 @@ export function call<T>(op: string, args: object, shape: Shape<T>): Call<T> {
   return { op, args: () => args, shape };
 }
 
-/** Returns the statement that calls a function of a schema. */
+/** Returns the expression that calls a function of a schema. */
 function callSql(schema: string): string {
-  return `select "${schema}".call($1::text, $2::text) as result`;
+  return `"${schema}".call($1::text, $2::text)`;
 }
 
 /** The database, as one node uses it. */
@@ -100,6 +101,8 @@ export class Database {
   readonly lease: SharedLease;
   /** The features with registers. A loss voids their versions, even if it has left no row of them. */
   readonly features = new Set<string>();
+  /** `true` once this node relies on the triggers that index labels. */
+  usesLabels = false;
   readonly subscribe: Subscribe | undefined;
   readonly openSpare: Driver["openSpare"];
   readonly #driver: Driver;
@@ -294,6 +297,16 @@ export class Database {
       { op: "attach", shape: ATTACHED },
       { ...request, features: [...this.features] },
     );
+    // A logical replica lacks the triggers, and no write may reach it before them.
+    if (this.usesLabels) {
+      const stamp = { instance: number, run: request.run };
+      await this.#send({ op: "use_labels", shape: anything }, { stamp }).catch(
+        (error) => {
+          // A restored schema may be older than labels.
+          if (codeOf(error) !== UNKNOWN_OPERATION) throw error;
+        },
+      );
+    }
     return { number, cause, isNew, lost, lossAge };
   }
 
@@ -332,7 +345,7 @@ export class Database {
     const size = values.reduce((sum, { length }) => sum + length, 0);
     try {
       const time = TIMEOUT + size / BYTES_PER_MS;
-      const answer = resultOf(await this.#query(text, values, time));
+      const answer = resultOf(await this.#commit(text, values, time));
       const { result } = shortcut;
       return answer && result ? { mark: answer, result } : answer;
     } catch (error) {
@@ -355,15 +368,45 @@ export class Database {
     const text = JSON.stringify(args);
     const time = patience * (TIMEOUT + (text.length + size) / BYTES_PER_MS);
     const sql = callSql(this.#schema);
-    const rows = await this.#query(sql, [op, text], time, op === HEARTBEAT);
+    const rows = await this.#commit(sql, [op, text], time, op === HEARTBEAT);
     return shape(resultOf(rows));
   }
 
-  async #query(
-    text: string,
+  /** Selects an expression that may write. */
+  #commit(
+    expression: string,
     values: string[],
     time: number,
     isUrgent = false,
+  ): Promise<readonly unknown[]> {
+    const driver = this.#driver;
+    return this.#limited(
+      time,
+      (signal) =>
+        driver.commit?.(expression, values, signal) ??
+          driver.query(
+            `select ${expression} as result`,
+            values,
+            signal,
+            isUrgent,
+          ),
+    );
+  }
+
+  #query(
+    text: string,
+    values: string[],
+    time: number,
+  ): Promise<readonly unknown[]> {
+    return this.#limited(
+      time,
+      (signal) => this.#driver.query(text, values, signal),
+    );
+  }
+
+  async #limited(
+    time: number,
+    send: (signal: AbortSignal) => Promise<readonly unknown[]>,
   ): Promise<readonly unknown[]> {
     if (this.#closed.signal.aborted) throw new Error("the node is closed");
     const abandon = new AbortController();
@@ -382,10 +425,7 @@ export class Database {
     try {
       const rows = despiteConflicts(
         // A tracer would add the statements of all background work to the request that has started the node.
-        () =>
-          outsideRequest(() =>
-            this.#driver.query(text, values, signal, isUrgent)
-          ),
+        () => outsideRequest(() => send(signal)),
         this.#context,
         signal,
       );

@@ -1,6 +1,7 @@
 /** One way to send a statement through any driver. Arguments and results are strings, which all treat alike. */
 import { propertiesOf } from "@devts/node/internal";
-import { queryBy } from "./libraries/library.ts";
+import { foreignError, selectChecked, type Sharing } from "./foreign.ts";
+import { invoke, queryBy } from "./libraries/library.ts";
 import type { Session } from "./session.ts";
 import { isSqlPool, TwinPool } from "./twin_pool.ts";
 import { isPgPool, UserPool } from "./user_pool.ts";
@@ -45,6 +46,12 @@ export interface Driver {
     signal: AbortSignal,
     isUrgent?: boolean,
   ): Promise<readonly unknown[]>;
+  /** Selects an expression that may write, and rejects unless that commits. Missing if `query` does the same. */
+  commit?(
+    expression: string,
+    values: string[],
+    signal: AbortSignal,
+  ): Promise<readonly unknown[]>;
   /** Replaces all connections, if the driver can: they may be silent, or lead to an old primary. Running statements go on. */
   reconnect?(): void;
   /** Resolves to a connection that nothing else uses; `null` if the driver has none to spare. */
@@ -66,17 +73,38 @@ export function isClient(value: unknown): value is PostgresClient {
   );
 }
 
-/** Uses the connections of the application, which also closes them. */
-export function clientDriver(client: PostgresClient): Driver {
-  if (isPgPool(client)) return new UserPool(client);
-  if (isSqlPool(client)) return new TwinPool(client);
-  const query = queryBy(
-    propertiesOf(client),
+/** Uses the connections of the application, which also closes them. With `sharing`, it looks for foreign transactions. */
+export function clientDriver(
+  client: PostgresClient,
+  sharing?: Sharing,
+): Driver {
+  if (isPgPool(client)) return new UserPool(client, sharing);
+  if (isSqlPool(client)) return new TwinPool(client, sharing);
+  const own = propertiesOf(client);
+  const send = queryBy(
+    own,
     "unsafe" in client ? "unsafe" : "query",
   );
+  const query: Session["query"] = (text, values) => send(text, ...values);
+  const isDoubtful = (): boolean =>
+    invoke(own, "isInTransaction") === true ||
+    invoke(own, "getTransactionStatus") === "T";
   return {
     title: "PostgreSQL",
-    query: (text, values) => query(text, ...values),
+    query,
+    ...sharing?.allowOpenTransaction === false && {
+      async commit(expression, values) {
+        const { rows, open } = await selectChecked(
+          sharing,
+          query,
+          expression,
+          values,
+          isDoubtful,
+        );
+        if (open) throw foreignError();
+        return rows;
+      },
+    },
     close: () => Promise.resolve(),
   };
 }

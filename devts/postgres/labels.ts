@@ -53,7 +53,10 @@ export function postgresLabels(
     });
   return {
     position: /^[0-9a-f]{44}$/,
-    open: () => ask("use_labels", {}, anything),
+    async open() {
+      await ask("use_labels", {}, anything);
+      database.usesLabels = true;
+    },
     namesOf: (values) => ask("name_labels", { values }, array(string)),
     async read({ after, ...query }, _, peek) {
       const from = inverted(after || START);

@@ -4,7 +4,6 @@
  *
  * @module
  */
-import type { Logger } from "@devts/node";
 import { databaseStorage, internalsOf, quoted } from "@devts/node/internal";
 import type { Storage } from "@devts/node/storage";
 import { Admission } from "./admission.ts";
@@ -15,6 +14,7 @@ import {
   isClient,
   type PostgresClient,
 } from "./driver.ts";
+import type { Sharing } from "./foreign.ts";
 import { warningsOf } from "./parameters.ts";
 import { OwnPool } from "./pool.ts";
 import { checkSchemaName, DEFAULT_SCHEMA } from "./schema.ts";
@@ -84,6 +84,13 @@ export interface PostgresOptions {
    * @default {259_200_000}
    */
   readonly keepReceipts?: number;
+  /**
+   * `true` lets a client with a single connection acknowledge writes inside a transaction of the application, as in a
+   * test that rolls back at its end. With `false`, they wait for the end of that transaction.
+   *
+   * @default {false if the node has `defaults: "1.0"`, otherwise true}
+   */
+  readonly allowOpenTransaction?: boolean;
 }
 
 /**
@@ -120,19 +127,26 @@ export function postgres(
     callOnly,
     relay = false,
     keepReceipts,
+    allowOpenTransaction,
     ...unknown
   } = options;
   const [other] = Object.keys(unknown);
   if (other !== undefined) {
     throw new TypeError(
-      `Cannot use postgres(): there is no option \`${other}\`, only schema, connections, password, callOnly, relay and keepReceipts`,
+      `Cannot use postgres(): there is no option \`${other}\`, only schema, connections, password, callOnly, relay, keepReceipts and allowOpenTransaction`,
     );
   }
   checkSchemaName(schema);
-  if (typeof relay !== "boolean") {
+  for (
+    const [name, value = false] of Object.entries({
+      relay,
+      allowOpenTransaction,
+    })
+  ) {
+    if (typeof value === "boolean") continue;
     throw new TypeError(
-      `Cannot use postgres(): \`relay\` must be true or false, not ${
-        quoted(relay)
+      `Cannot use postgres(): \`${name}\` must be true or false, not ${
+        quoted(value)
       }`,
     );
   }
@@ -162,7 +176,12 @@ export function postgres(
     "postgres",
     (context) => {
       const { node } = internalsOf(context);
-      return new PostgresBackend(connect(context.logger), schema, context, {
+      const driver = connect({
+        node: context,
+        allowOpenTransaction: allowOpenTransaction ??
+          node.defaults.allowOpenTransaction,
+      });
+      return new PostgresBackend(driver, schema, context, {
         admission: new Admission(context, node, callOnly === true),
         relay: { isPreferred: relay, maxMessage: node.maxMessage },
         keepReceipts,
@@ -178,20 +197,20 @@ function driverOf(
   { schema, connections, password }: PostgresOptions & {
     schema: string;
   },
-): (logger: Logger) => Driver {
+): (sharing: Sharing) => Driver {
   if (isClient(database)) {
     if (password !== undefined) {
       throw new TypeError(
         "Cannot use postgres(): `password` needs a URL. Pass it to the client instead",
       );
     }
-    return (logger) => {
+    return (sharing) => {
       if (connections !== undefined) {
-        logger.warn(
+        sharing.node.logger.warn(
           "postgres() ignores `connections`, as its client has a pool of its own",
         );
       }
-      return clientDriver(database);
+      return clientDriver(database, sharing);
     };
   }
   if (
@@ -199,7 +218,7 @@ function driverOf(
     database === undefined
   ) {
     const target = parseUrl(String(database ?? ""));
-    return (logger) => {
+    return ({ node: { logger } }) => {
       for (const line of warningsOf(target.parameters, schema)) {
         logger.warn(line);
       }

@@ -44,6 +44,8 @@ interface Found {
   readonly isRenamed: boolean;
   /** `true` if a restore has given its functions to `PUBLIC`. */
   readonly isPublic: boolean;
+  /** `true` if the settings of the database make its functions round numbers. */
+  readonly isRounding: boolean;
 }
 
 /** Matches the codes with which PostgreSQL refuses a second object of a name. */
@@ -78,6 +80,14 @@ export async function prepareSchema(
     );
   }
   if (found.isPublic) await restoreRights(schema, statements);
+  if (!found.isRounding) return;
+  await statements.migrate(migrationSql(schema)).catch((error) =>
+    statements.warn(
+      `the views of the schema "${schema}" round numbers to 15 digits, as extra_float_digits is below 1, and this server cannot change them (${
+        messageOf(error)
+      }). Let an administrator run the SQL of \`devts schema\``,
+    )
+  );
 }
 
 /** The server works with the rights as they are, so it starts even if it cannot change them. */
@@ -93,7 +103,7 @@ async function restoreRights(
 }
 
 async function inspect(schema: string, { read }: Statements): Promise<Found> {
-  const [version, isRenamed, tables, isPublic] = shaped(
+  const [version, isRenamed, tables, isPublic, isRounding] = shaped(
     await read(inspectionSql(schema)),
   );
   const missing = tablesOf(version).filter((name) => !tables.includes(name));
@@ -104,14 +114,16 @@ async function inspect(schema: string, { read }: Statements): Promise<Found> {
       }. ${INCOMPLETE}`,
     );
   }
-  return { version, isRenamed, isPublic };
+  return { version, isRenamed, isPublic, isRounding };
 }
 
 function shaped(
   rows: readonly unknown[],
-): [number, boolean, string[], boolean] {
+): [number, boolean, string[], boolean, boolean] {
   try {
-    return tuple(integer, boolean, array(string), boolean)(resultOf(rows));
+    return tuple(integer, boolean, array(string), boolean, boolean)(
+      resultOf(rows),
+    );
   } catch (cause) {
     throw new ConfigurationError(
       "its client returns no rows, or changes their values. Pass a URL, or a client without such a transform",

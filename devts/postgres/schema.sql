@@ -713,6 +713,7 @@ CREATE FUNCTION devts.call(op text, args text) RETURNS text
     SET enable_seqscan TO 'off'
     SET jit TO 'off'
     SET plan_cache_mode TO 'force_generic_plan'
+    SET extra_float_digits TO '1'
     AS $_$
 declare a jsonb = args; schema_version constant int = 6;
 begin
@@ -2330,6 +2331,7 @@ end $$;
 CREATE FUNCTION devts.unpack(b bytea, INOUT at integer, OUT j jsonb) RETURNS record
     LANGUAGE plpgsql STABLE
     SET search_path TO 'devts', 'pg_temp'
+    SET extra_float_digits TO '1'
     AS $$
 declare tag int = get_byte(b, at); width int; n numeric = 0; name record; item record;
 begin

@@ -162,7 +162,13 @@ export function schemasSql(): string {
  */
 function catalogOf(
   schema: string,
-): { functions: string; entry: string; version: string; renamed: string } {
+): {
+  functions: string;
+  entry: string;
+  version: string;
+  renamed: string;
+  rounding: string;
+} {
   const functions =
     `pg_proc where pronamespace = to_regnamespace('"${schema}"')`;
   const entry = `${functions} and ${IS_ENTRY}`;
@@ -171,6 +177,9 @@ function catalogOf(
     entry,
     version: `coalesce((select ${ENTRY_VERSION}
   from ${entry}), 0)`,
+    // The functions that turn floats into JSON with the digits of the session.
+    rounding:
+      `${functions} and proname in ('call', 'unpack') and 'extra_float_digits=1' <> all (proconfig)`,
     // The functions that have the path of `call`, if that leads to another schema.
     renamed: `${functions} and proconfig && array(
   select setting from unnest((select proconfig from ${entry})) setting
@@ -178,12 +187,13 @@ function catalogOf(
   };
 }
 
-/** Returns the statement whose result is the JSON of [version or 0, whether it was renamed, its tables, whether it has lost its grants]. */
+/** Returns the statement whose result is the JSON of [version or 0, whether it was renamed, its tables, whether it has lost its grants, whether it rounds numbers]. */
 export function inspectionSql(schema: string): string {
-  const { version, renamed } = catalogOf(schema);
+  const { version, renamed, rounding } = catalogOf(schema);
   return `select json_build_array(${version}, exists (select from ${renamed}),
   array(select relname from pg_class where relnamespace = to_regnamespace('"${schema}"') and relkind in ('r', 'p')),
-  ${lacksRights(schema)})::text`;
+  ${lacksRights(schema)},
+  current_setting('extra_float_digits')::int < 1 and exists (select from ${rounding}))::text`;
 }
 
 /**
@@ -191,7 +201,7 @@ export function inspectionSql(schema: string): string {
  * one, as poolers and drivers treat several in different ways. Servers may run it at the same time.
  */
 export function migrationSql(schema: string): string {
-  const { functions, entry, version, renamed } = catalogOf(schema);
+  const { functions, entry, version, renamed, rounding } = catalogOf(schema);
   const steps = MIGRATIONS.map(({ sql, usableSince }, i) =>
     `if _version < ${i + 1} then
 _existing = array(select oid from ${functions});
@@ -241,6 +251,11 @@ exception when lock_not_available or deadlock_detected then
   if _attempt = 20 then raise; end if;
   perform pg_sleep(1);
 end; end loop;
+
+-- This needs no version of its own, as servers also work without it.
+for _function in select oid from ${rounding} loop
+  execute format('alter function %s set extra_float_digits = 1', _function);
+end loop;
 
 -- The transaction may go on with statements of the application.
 perform set_config('role', _role, true), set_config('search_path', _path, true), set_config('lock_timeout', _patience, true);

@@ -77,13 +77,13 @@ export function sharedShortcut(
   return values.length > MAX_CHANGES ? null : { values, result };
 }
 
-/** Returns the text and the values of the statement of a shortcut. */
+/** Returns the expression and the values of the statement of a shortcut. */
 export function statementOf(
   schema: string,
   op: string,
   { values }: Shortcut,
   { instance, run, receipt }: Stamp,
-): [text: string, values: string[]] {
+): [expression: string, values: string[]] {
   const { lane = "", n = 0, last = 0 } = receipt ?? {};
   const all = [
     op,
@@ -91,7 +91,7 @@ export function statementOf(
     ...values,
   ];
   const parameters = all.map((_, i) => `$${i + 1}::text`);
-  return [`select "${schema}".shortcut(${parameters}) as result`, all];
+  return [`"${schema}".shortcut(${parameters})`, all];
 }
 
 /** Returns true if the schema lacks the function, as after the restore of an older one, or the role may not call it. */

@@ -48,10 +48,7 @@ const LIBRARIES: Readonly<Record<string, (url: string) => Library>> = {
     const prisma = prismaClient(url);
     return {
       transact: (work) =>
-        prisma.$transaction((tx: PrismaTransaction) => work(tx), {
-          maxWait: 120_000,
-          timeout: 120_000,
-        }),
+        prisma.$transaction((tx: PrismaTransaction) => work(tx)),
       pool: prisma,
       close: () => prisma.$disconnect(),
     };

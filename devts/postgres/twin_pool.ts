@@ -1,11 +1,17 @@
 /**
  * A pool of postgres.js or `Bun.SQL` that the application has passed. Neither can drop a silent connection without
- * closing entirely. So after a statement without an answer, the node opens a twin with the same options.
+ * closing entirely. So after a statement without an answer, or on an old primary, the node opens a twin with the same options.
  */
 import { outsideSections, propertiesOf } from "@devts/node/internal";
 import { ENDS, isProxiedResult } from "./proxies.ts";
 import type { Session } from "./session.ts";
-import { failureOf } from "./failures.ts";
+import { codeOf, failureOf } from "./failures.ts";
+import {
+  foreignError,
+  selectChecked,
+  type Sharing,
+  warnOfLeak,
+} from "./foreign.ts";
 
 /** It is no dependency, and bundlers must not look for it. */
 const POSTGRES_JS: string = "postgres";
@@ -37,12 +43,43 @@ interface Twin {
 export class TwinPool {
   readonly title = "PostgreSQL";
   readonly #original: SqlPool;
+  readonly #sharing: Sharing | undefined;
   #twin: Twin | null = null;
   /** `true` if the next statement opens a twin. */
-  #isSilent = false;
+  #needsTwin = false;
 
-  constructor(original: SqlPool) {
+  constructor(original: SqlPool, sharing?: Sharing) {
     this.#original = original;
+    this.#sharing = sharing;
+  }
+
+  async commit(
+    expression: string,
+    values: string[],
+    signal: AbortSignal,
+  ): Promise<readonly unknown[]> {
+    const sharing = this.#sharing;
+    const query: Session["query"] = (...args) => this.query(...args, signal);
+    const isSingle = propertiesOf(this.#original.options).max === 1;
+    if (!sharing || isSingle && sharing.allowOpenTransaction) {
+      return await query(`select ${expression} as result`, values);
+    }
+    const { rows, open } = await selectChecked(
+      sharing,
+      query,
+      expression,
+      values,
+    );
+    if (!open) return rows;
+    if (!isSingle) {
+      warnOfLeak(sharing);
+      // The transaction now holds locks of the storage.
+      await query(
+        `select pg_terminate_backend(pid) from pg_stat_activity where backend_xid = '${open}'::xid8::xid`,
+        [],
+      );
+    }
+    throw foreignError();
   }
 
   async query(
@@ -50,15 +87,15 @@ export class TwinPool {
     values: string[],
     signal: AbortSignal,
   ): Promise<readonly unknown[]> {
-    if (this.#isSilent) {
-      this.#isSilent = false;
+    if (this.#needsTwin) {
+      this.#needsTwin = false;
       const pool = twinOf(this.#original).catch(() => null);
       this.#use({ pool, running: 0, hasAnswered: false });
     }
     const twin = this.#twin;
     const { promise: abandoned, reject } = Promise.withResolvers<never>();
     const abandon = (): void => {
-      this.#isSilent ||= this.#twin === twin;
+      this.#needsTwin ||= this.#twin === twin;
       reject(signal.reason);
     };
     signal.addEventListener("abort", abandon);
@@ -70,6 +107,9 @@ export class TwinPool {
         abandoned,
       ]);
       return Array.isArray(rows) ? rows : [];
+    } catch (error) {
+      if (codeOf(error) === "25006") this.#needsTwin ||= this.#twin === twin;
+      throw error;
     } finally {
       signal.removeEventListener("abort", abandon);
       if (twin && --twin.running === 0 && twin !== this.#twin) end(twin);

@@ -1,6 +1,7 @@
 /** A pool of `pg` that the application has passed. Its `query` would keep a silent connection indefinitely. */
 import { outsideSections, propertiesOf } from "@devts/node/internal";
-import { invoke, queryBy } from "./libraries/library.ts";
+import { foreignError, type Sharing, warnOfLeak } from "./foreign.ts";
+import { at, invoke, queryBy } from "./libraries/library.ts";
 import { ENDS, isProxiedClient } from "./proxies.ts";
 import type { Session } from "./session.ts";
 
@@ -28,11 +29,17 @@ export function isPgPool(value: object): value is PgPool {
 export class UserPool {
   readonly title = "PostgreSQL";
   readonly #pool: PgPool;
+  readonly #sharing: Sharing | undefined;
   /** Rises when all connections are replaced. */
   #generation = 0;
 
-  constructor(pool: PgPool) {
+  constructor(pool: PgPool, sharing?: Sharing) {
     this.#pool = pool;
+    this.#sharing = sharing;
+  }
+
+  get #size(): number {
+    return Number(at(propertiesOf(this.#pool), "options").max);
   }
 
   async query(
@@ -55,8 +62,17 @@ export class UserPool {
     text: string,
     values: string[],
     signal: AbortSignal,
+    leaks = 0,
   ): Promise<readonly unknown[]> {
     const generation = this.#generation;
+    const sharing = this.#sharing;
+    // Older versions of pg lack `getTransactionStatus`.
+    const connection = at(propertiesOf(client), "connection");
+    let isForeign = false;
+    const onReady = (message: unknown): void => {
+      isForeign = propertiesOf(message).status === "T";
+    };
+    invoke(connection, "on", "readyForQuery", onReady);
     let isReleased = false;
     const release = (isSound: boolean): void => {
       if (isReleased) return;
@@ -72,16 +88,32 @@ export class UserPool {
       if (signal.aborted) release(true);
       signal.throwIfAborted();
       const { rows } = await client.query(text, values);
-      release(generation === this.#generation);
-      return rows;
+      if (!isForeign || !sharing || this.#size === 1) {
+        release(generation === this.#generation);
+        if (isForeign && sharing?.allowOpenTransaction === false) {
+          throw foreignError();
+        }
+        return rows;
+      }
     } finally {
+      invoke(connection, "off", "readyForQuery", onReady);
       signal.removeEventListener("abort", abandon);
       abandon();
     }
+    // Closing the connection has also rolled this statement back.
+    warnOfLeak(sharing);
+    if (!(leaks < this.#size)) throw foreignError();
+    return await this.#run(
+      await this.#connect(),
+      text,
+      values,
+      signal,
+      leaks + 1,
+    );
   }
 
   async reserve(signal: AbortSignal): Promise<Session | null> {
-    if (propertiesOf(propertiesOf(this.#pool).options).max === 1) return null;
+    if (this.#size === 1) return null;
     const client = await this.#connect();
     if (signal.aborted) client.release(false);
     signal.throwIfAborted();

@@ -18,6 +18,10 @@ export interface OptionDefaults {
   readonly keepFailedChildren: boolean;
   /** An option of `once`. */
   readonly conflictRetry: "function" | "handler";
+  /** An option of `once`. */
+  readonly strict: boolean;
+  /** An option of `postgres`. */
+  readonly allowOpenTransaction: boolean;
   /** An option of the node. */
   readonly heapReserve: number | "auto";
   /** An option of `workflow`. */
@@ -32,6 +36,8 @@ const ORIGINAL: OptionDefaults = {
   restart: true,
   keepFailedChildren: false,
   conflictRetry: "function",
+  strict: false,
+  allowOpenTransaction: true,
   heapReserve: 192 * 2 ** 20,
   allowLabelErrors: true,
   partialFind: false,
@@ -43,6 +49,8 @@ const V1_0: OptionDefaults = {
   restart: false,
   keepFailedChildren: true,
   conflictRetry: "handler",
+  strict: true,
+  allowOpenTransaction: false,
   heapReserve: "auto",
   allowLabelErrors: false,
   partialFind: true,

@@ -33,6 +33,14 @@ export interface EffectResult {
   readonly notes?: Uint8Array | undefined;
 }
 
+/** The state of the application's function, while it runs. */
+export interface WorkProgress {
+  /** Returns an upper bound of the number of its statements. */
+  sent(): number;
+  /** Notes that it has returned, even if its result cannot be stored. */
+  returned(): void;
+}
+
 /** A transaction to run. */
 export interface EffectRequest {
   /** The pool or the ORM of the application. */
@@ -47,6 +55,8 @@ export interface EffectRequest {
   readonly isolation?: Isolation | undefined;
   /** With `"handler"`, `work` is called at most once. */
   readonly conflictRetry?: "function" | "handler" | undefined;
+  /** The option of `once`. */
+  readonly strict?: boolean | undefined;
   /** The pool behind a database that hides it. */
   readonly pool?: unknown;
   /** Time without a statement after which the database ends the transaction, in ms. */
@@ -54,7 +64,11 @@ export interface EffectRequest {
   /** `true` for a definition: it gets explanations instead of some errors of the driver, and a test can repeat its work. */
   readonly isDefined?: boolean;
   /** Does the work of the pieces that have no receipt. It is not called if there are none. */
-  work(transaction: unknown, isNew: readonly boolean[]): Promise<EffectResult>;
+  work(
+    transaction: unknown,
+    isNew: readonly boolean[],
+    progress: WorkProgress,
+  ): Promise<EffectResult>;
   /** Is called right before the commit of that work, and throws to prevent it. */
   committing(): void;
   /** Is called if the database has rolled the work back for a conflict. It may then run again. */
@@ -74,6 +88,9 @@ export type EffectAnswer =
   /** The work was rolled back, and its handler must run again: see `conflictRetry`. */
   | "repeat"
   | "fenced";
+
+/** The function has ended its transaction itself, and a retry would skip or repeat a part of its work. */
+export class PartialWork extends Error {}
 
 /** Says for each subject whether it can still run again. */
 export type AreOpen = (

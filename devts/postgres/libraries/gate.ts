@@ -21,6 +21,8 @@ export class Gate {
   admitted = 0;
   /** `true` if it admits nothing more, although the outcome is still open. */
   isFull = false;
+  /** `true` if it has refused a statement for that reason. */
+  hasOverflowed = false;
   /** `null` until it closes. */
   outcome: "commit" | "rollback" | null = null;
   /** Is called at the rollback, and for each refusal, which can also follow a commit. */
@@ -36,6 +38,7 @@ export class Gate {
 
   /** Returns true if a statement may be sent now. */
   admit(): boolean {
+    this.hasOverflowed ||= this.isFull;
     if (this.isClosed && !this.isWrapper?.()) return false;
     this.admitted++;
     return true;

@@ -28,6 +28,8 @@ export interface Begun {
   readonly mayCrashIfTerminated?: boolean;
   /** `true` if the database runs no other statement until this transaction ends. */
   readonly isExclusive?: boolean;
+  /** `true` if several statements can be answered in one turn of the event loop. */
+  readonly isPipelined?: boolean;
   /** `true` if `begin` travels with the next statement, although a subclass of the client may look for it. */
   readonly hidesBegin?: boolean;
   /** Runs the statements of devts, which do not pass the gate. */
@@ -40,6 +42,10 @@ export interface Begun {
   isIntact?(): boolean;
   /** Returns true if the driver knows that PostgreSQL has ended the transaction, as it was idle for too long. */
   hasIdledOut?(): boolean;
+  /** Returns whether the function has sent a statement after it had ended the transaction, if the driver knows that. */
+  hasSentOutside?(): boolean | undefined;
+  /** Aborts at the library's own time limit for a transaction. */
+  readonly expired?: AbortSignal;
   /** Closes the connection, so that its pool replaces it. */
   destroy?(): void;
 }

@@ -81,6 +81,7 @@ export class HeldConnection {
   #state: "open" | "ended" | "released" = "open";
   /** A `begin` that is the first statement waits for the next one, which saves a round trip. */
   #begin: "expected" | "deferred" | "past" = "expected";
+  #hasSentOutside: boolean | undefined;
 
   constructor(
     client: Properties,
@@ -98,6 +99,10 @@ export class HeldConnection {
   /** Returns the transaction whose function gets `given`. */
   begun(given: unknown): Begun {
     const query = queryOf((text, values) => this.#sendOwn(text, values));
+    // Until now, only `begin` was outside.
+    this.#hasSentOutside = has(this.#client, "getTransactionStatus")
+      ? false
+      : undefined;
     return {
       given,
       gate: this.#gate,
@@ -108,6 +113,7 @@ export class HeldConnection {
       probe: () => query(";"),
       isIntact: () => this.#isReadyWith("T"),
       hasIdledOut: () => hasIdledOut(this.#client),
+      hasSentOutside: () => this.#hasSentOutside,
       destroy: () => this.#leave(),
     };
   }
@@ -190,6 +196,7 @@ export class HeldConnection {
       /^(commit|rollback);?$/i.exec(String(config.text ?? args[0]))
         ?.[1]?.toLowerCase();
     if (!(ending && gate.outcome) && gate.admit()) {
+      if (this.#isReadyWith("I")) this.#hasSentOutside = true;
       if (typeof callback === "function") {
         // Knex and Sequelize get their errors this way.
         args[args.length - 1] = function (

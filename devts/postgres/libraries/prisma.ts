@@ -1,4 +1,5 @@
 /** The adapter of Prisma, which hides its connections, and itself refuses the operations of a closed transaction. */
+import { clearTimeout, setTimeout } from "node:timers";
 import { type Properties, propertiesOf } from "@devts/node/internal";
 import { endedError, Gate } from "./gate.ts";
 import {
@@ -17,6 +18,8 @@ import {
 const FAIL = "do 'begin raise ''once() rolls this transaction back''; end'";
 /** The default size of a pool of pg. */
 const PG_SIZE = 10;
+/** Longest delay of a timer, in ms. */
+const NEVER = 2 ** 31 - 1;
 
 export const PRISMA: Library = {
   owns: (value) => has(value, "$queryRawUnsafe") || has(value, "$transaction"),
@@ -42,8 +45,10 @@ export const PRISMA: Library = {
     name: "request",
     poolOf: (self, request) => propertiesOf(request).transaction ? null : self,
   }),
-  transact: (database, body) =>
-    invoke(database, "$transaction", (transaction: Properties) => {
+  transact(database, body) {
+    let limit = NEVER;
+    const view = withoutTimeout(database, (time) => limit = time);
+    return invoke(view, "$transaction", (transaction: Properties) => {
       const gate = new Gate();
       const query = queryIn(transaction);
       // The gate only counts: each operation begins with a property such as `user` or `$executeRaw`.
@@ -56,8 +61,14 @@ export const PRISMA: Library = {
       // Prisma skips a statement, and resolves, if an earlier one of the same turn has failed.
       const probe = (): Promise<unknown> =>
         query(FAIL).then(() => Promise.reject(endedError()));
-      return body({ given, gate, query, probe });
-    }),
+      const expiry = new AbortController();
+      // As in Prisma, this is real time, also in a test with a virtual clock.
+      const timer = setTimeout(() => expiry.abort(expiredError(limit)), limit)
+        .unref();
+      return body({ given, gate, query, probe, expired: expiry.signal })
+        .finally(() => clearTimeout(timer));
+    });
+  },
   unwrap(error) {
     // This is Prisma's code for a serialization failure or a deadlock.
     if (error.code === "P2034") return { code: "40001" };
@@ -66,6 +77,34 @@ export const PRISMA: Library = {
     return { code: cause.originalCode ?? meta.code };
   },
 };
+
+/**
+ * At its time limit, Prisma rolls back at once, and the rest of a nested write then commits by itself. This view of a
+ * client passes the limit to devts instead. An option of `$transaction` would override the limit that a wrapper sets.
+ */
+function withoutTimeout(
+  database: Properties,
+  onLimit: (time: number) => void,
+): Properties {
+  return propertiesOf({
+    __proto__: database,
+    _transactionWithCallback(call: Properties): unknown {
+      const given = at(call, "options");
+      const limit = given.timeout ??
+        at(database, "_engineConfig", "transactionOptions").timeout;
+      if (typeof limit === "number") onLimit(Math.min(limit, NEVER));
+      const options = { ...given, timeout: NEVER };
+      return invoke(database, "_transactionWithCallback", { ...call, options });
+    },
+  });
+}
+
+/** It has the code of Prisma's own error. */
+function expiredError(limit: number): Error {
+  const message =
+    `Cannot commit once(): its transaction has exceeded Prisma's timeout of ${limit} ms, and is rolled back. Do slow work before once(), or raise that in transactionOptions`;
+  return Object.assign(new Error(message), { code: "P2028" });
+}
 
 function queryIn(value: Properties): Query {
   return queryOf((text, values) =>

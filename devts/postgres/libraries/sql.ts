@@ -22,7 +22,15 @@ export const SQL: Library = {
     query: queryBy(value, "unsafe"),
     isAutocommit: () => isPool(value),
   }),
-  poolOf: (key) => isPool(key) ? { key, size: at(key, "options").max } : null,
+  poolOf(key) {
+    if (!isPool(key)) return null;
+    const options = at(key, "options");
+    // Version 4 raises that value to 1.
+    if (Number(options.max_pipeline) !== 0) return { key, size: options.max };
+    throw new TypeError(
+      "Cannot run once(): with max_pipeline: 0, begin() of postgres.js fails, and leaves its transaction open. Remove that option",
+    );
+  },
   poolMethod(sql) {
     // Only postgres.js has this option. It sends a query to the handler of its pool or its transaction.
     if (!("shared" in at(sql, "options"))) return;
@@ -65,6 +73,7 @@ export class HeldSql {
     return body({
       given: gated(sql, gate),
       gate,
+      isPipelined: true,
       query: (...args) =>
         this.#isReleased ? Promise.reject(endedError()) : send(...args),
     }).finally(() => this.#isReleased && never());

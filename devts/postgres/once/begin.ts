@@ -140,6 +140,8 @@ class Run<T> {
       begun.gate.close("rollback");
       if (begun.gate.outcome === "rollback") reject(reason);
     };
+    const { expired } = begun;
+    expired?.addEventListener("abort", () => this.#fail(expired.reason));
     const method = this.#library.poolMethod?.(propertiesOf(database));
     const working = withoutPool(
       method,

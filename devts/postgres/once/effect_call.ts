@@ -4,10 +4,13 @@ import {
   type EffectAnswer,
   type EffectRequest,
   type EffectResult,
+  nextTurn,
+  type PartialWork,
   propertiesOf,
   reasonOf,
   setBounded,
   TEST_TIME,
+  unlessAborted,
 } from "@devts/node/internal";
 import { pause } from "@devts/routing/clock";
 import { abandon } from "./abandoned.ts";
@@ -29,16 +32,19 @@ import {
   warnOfInherited,
   warnOfLocks,
   warnOfPool,
+  warnOfReadOnly,
   warnOfSilence,
   warnOfSize,
   warnOfSubclass,
+  warnOfUnmarked,
   warnOfWrapper,
 } from "./effect_warnings.ts";
 import { endedError } from "../libraries/gate.ts";
 import type { Begun, Library } from "../libraries/library.ts";
 import { adoptPool } from "../libraries/pg.ts";
 import { arrayOf, idOf, packName } from "./receipt_ids.ts";
-import { nullable } from "../results.ts";
+import { checkWhole, outsideError, partialError, statusOf } from "./partial.ts";
+import { integer, nullable } from "../results.ts";
 import { newToken, type Token, type Tokens } from "./tokens.ts";
 import { libraryOf, noPool, stateOf, WRAPPER } from "../transactions.ts";
 import { type Caller, type Turns, turnsAt } from "./turns.ts";
@@ -54,6 +60,8 @@ const CONFLICTS = { least: 50, perRival: 20 };
 const MAX_INHERITED = 3;
 /** Number of times that a call asks a pool which fails to begin its transaction. */
 const MAX_BEGINS = 20;
+/** Number of connections that a pool of unknown size may have to an old primary. */
+const MAX_STALE = 20;
 /** Number of round trips for which a commit waits for statements that the function has not awaited. */
 const MAX_STRAGGLING = 100;
 /** Maximum number of postponed calls whose conflicts a node remembers. The oldest one then counts from 0 again. */
@@ -108,6 +116,16 @@ interface Try extends Caller {
   begun?: Begun;
   /** Number of statements that its gate had admitted when all were known to have succeeded. */
   checked?: number;
+  /** Resolves to true if the function returns, and to false if it throws. */
+  returns?: Promise<boolean>;
+  /** `true` if the function has returned, and the transaction had ended. */
+  hasEnded?: boolean;
+  /** `true` if it has returned with statements that cannot commit. */
+  hasRemainder?: boolean;
+  /** The search for partial work that an abort has begun. */
+  partial?: Promise<PartialWork | null>;
+  /** `true` if its connection was closed, as it led to an old primary. */
+  isStale?: boolean;
 }
 
 /** One call of `once`. */
@@ -128,6 +146,9 @@ export class EffectCall {
     test: 0,
   };
   #failedBegins = 0;
+  /** Number of connections that it may still close. After that, the pool seems to have no better ones. */
+  #staleLeft: number;
+  #echoesLeft: number;
   readonly #contention: Contention;
 
   /** @throws {TypeError} If the database of the request is no pool. */
@@ -139,9 +160,11 @@ export class EffectCall {
     this.#library = libraryOf(database);
     const pool = this.#library.poolOf(propertiesOf(database));
     if (!pool) throw noPool();
-    this.#turns = turnsAt(
-      request.pool === undefined ? pool : adoptPool(request.pool),
-    );
+    const used = request.pool === undefined ? pool : adoptPool(request.pool);
+    this.#turns = turnsAt(used);
+    this.#staleLeft = this.#echoesLeft = Number.isInteger(used.size)
+      ? Number(used.size)
+      : MAX_STALE;
     this.#all = pieces.map((piece) => idOf(source, piece));
     this.#ids = [...new Set(this.#all)];
     const earlier = context.postponed.get(this.#firstId);
@@ -269,6 +292,7 @@ export class EffectCall {
     one.phase = "claiming";
     one.begun = begun;
     const known = await this.#claim(one, begun);
+    checkWhole(this.#context.sql, known);
     const seen = new Set(known.map(([id]) => id));
     one.fresh = this.#ids.filter((id) => !seen.has(id));
     if (one.fresh.length === 0) return resultIn(known);
@@ -276,12 +300,26 @@ export class EffectCall {
       ? textOf(await begun.query("select current_setting('role') as role"))
       : null;
     this.#signal.throwIfAborted();
+    begun.expired?.throwIfAborted();
     one.phase = "working";
     const left = new Set(one.fresh);
     const isNew = this.#all.map((id) => left.delete(id));
     const { gate } = begun;
     gate.onAbandoned = () => abandon(this.#context.node, gate);
-    const result = await request.work(begun.given, isNew);
+    const before = gate.admitted;
+    const returns = Promise.withResolvers<boolean>();
+    one.returns = returns.promise;
+    const working = request.work(begun.given, isNew, {
+      sent: () => begun.isUngated ? Infinity : gate.admitted - before,
+      returned: () => returns.resolve(true),
+    });
+    gate.onRollback(() => {
+      // The next attempt does not wait for the rollback.
+      if (this.#signal.aborted) {
+        one.partial = this.#findPartial(one, this.#signal.reason);
+      }
+    });
+    const result = await working.finally(() => returns.resolve(false));
     await this.#finish(one, begun, result, role);
     if (TEST_TIME.repeats && request.isDefined && this.#refusals.test === 0) {
       // As after a crash before the commit, the work runs again.
@@ -306,6 +344,8 @@ export class EffectCall {
       await begun.query(`set transaction isolation level ${isolation}`);
     }
     this.#signal.throwIfAborted();
+    const mayClose = this.#staleLeft > 0 && !begun.isExclusive &&
+      (!begun.mayCrashIfTerminated || this.#request.pool !== undefined);
     const claim = await sql.claim(begun, one.token, {
       op: "claim",
       instance: one.instance = database.instance.number,
@@ -316,7 +356,18 @@ export class EffectCall {
       idle: Math.min(Math.ceil(idleTimeout), MAX_IDLE),
       ids: arrayOf(this.#ids),
       subjects: arrayOf([...names.values()].map(packName)),
-    });
+    }, mayClose);
+    // After the first refusal, the storage has attached to the current instance.
+    const isLeftBehind = claim === "elsewhere" &&
+      this.#refusals.elsewhere > 0 && database.instance.changes > 0;
+    if (claim === "readOnly" || isLeftBehind && mayClose) {
+      one.isStale = true;
+      this.#staleLeft--;
+      // This also reaches a connection that a library hides, or that a pooler keeps. It always rejects.
+      await begun.query("select pg_terminate_backend(pg_backend_pid())")
+        .finally(() => begun.destroy?.());
+      throw endedError();
+    }
     if (typeof claim === "string") throw new Refusal(claim);
     // A wrapper of the application may write before it calls back.
     const mustBeNew = this.#library !== WRAPPER &&
@@ -337,18 +388,27 @@ export class EffectCall {
     const { gate, query } = begun;
     let id = one.id;
     let admitted = -1;
+    let writes = "";
+    let isCutOff = false;
     try {
       for (let round = 0; admitted < gate.admitted; round++) {
         if (gate.outcome === "rollback") throw endedError();
         if (round === MAX_STRAGGLING) gate.isFull = true;
         admitted = gate.admitted;
+        if (round === 2) writes = await sql.writes(query);
         if (round === 0 && result.bytes.length > 0) {
           id = await sql.store(query, one.id, one.fresh, result, role);
         } else if (!begun.isIntact?.()) id = await sql.transactionId(query);
         if (id !== one.id) break;
+        // A helper may have got its answer along with this one, and be about to send its next statement.
+        if (begun.isPipelined) await nextTurn(this.#context.node.clock);
       }
+      // A branch that only reads, such as a poll, leaves nothing half done.
+      isCutOff = gate.hasOverflowed &&
+        (this.#request.strict || writes !== await sql.writes(query));
     } catch (cause) {
       const state = stateOf(this.#library, cause);
+      one.hasRemainder = state === "25P02";
       if (isConflict(state)) throw cause;
       if (state === "42501" && role === null) {
         changingRoles.add(this.#turns);
@@ -359,7 +419,16 @@ export class EffectCall {
         { cause },
       );
     }
+    if (isCutOff) {
+      throw new TypeError(
+        "Cannot commit once(): its function has returned, but still sends statements. Await each of them, and each helper that gets the transaction",
+      );
+    }
     if (id === one.id) return;
+    // Prisma returns no row for a statement that it has skipped.
+    one.hasEnded = id !== "undefined";
+    // The function has begun another transaction, and written in it.
+    one.hasRemainder = /^\d+$/.test(id);
     throw new TypeError(
       "Cannot commit once(): its work has ended the transaction. Leave commit and rollback to once()",
     );
@@ -378,6 +447,18 @@ export class EffectCall {
   async #failed(one: Try, error: unknown): Promise<EffectAnswer | "again"> {
     const { node, counters } = this.#context;
     const signal = this.#signal;
+    if (one.isStale) return "again";
+    // postgres.js 3 reports the end of a backend again, to the first statement of the next connection.
+    const isEcho = one.phase === "waiting" &&
+      stateOf(this.#library, error) === "57P01";
+    if (isEcho && this.#echoesLeft-- > 0) return "again";
+    if (one.phase === "working") {
+      const partial = await one.partial ?? await this.#findPartial(one, error);
+      if (partial) throw partial;
+    }
+    if (one.phase === "claiming" && stateOf(this.#library, error) === "25006") {
+      warnOfReadOnly(node);
+    }
     if (error instanceof Refusal) return await this.#refused(error);
     if (isConflict(stateOf(this.#library, error))) {
       return await this.#conflicted(error);
@@ -416,6 +497,36 @@ export class EffectCall {
     return "again";
   }
 
+  /** Returns an error if a function has ended its transaction, and a retry would skip or repeat a part of its work. */
+  async #findPartial(one: Try, cause: unknown): Promise<PartialWork | null> {
+    const { node, database, sql } = this.#context;
+    const status = await statusOf(database, one);
+    if (status !== "committed") {
+      const hasSent = one.begun?.hasSentOutside?.();
+      // A function that throws may only have logged its failure.
+      const wentOn = one.hasEnded
+        ? hasSent !== false
+        : hasSent && this.#request.strict;
+      return status === "aborted" && wentOn ? outsideError(cause) : null;
+    }
+    // Knex reports the commit while the function still runs.
+    const hasReturned = await Promise.race([
+      one.returns,
+      unlessAborted(Promise.resolve(one.returns), this.#signal).catch(() =>
+        false
+      ),
+    ]);
+    if (hasReturned && !one.hasRemainder) return null;
+    const mark = (isPartial: boolean): Promise<unknown> =>
+      database.read(sql.mark(one.fresh, isPartial), integer).catch((error) =>
+        warnOfUnmarked(node, error)
+      );
+    await mark(true);
+    // A function can outlive its abort, and still finish its work.
+    if (!hasReturned) one.returns?.then((returns) => returns && mark(false));
+    return partialError(sql, one.fresh[0] ?? "", { cause });
+  }
+
   async #refused({ why }: Refusal): Promise<"fenced" | "again"> {
     const { node, database } = this.#context;
     const count = ++this.#refusals[why];
@@ -450,6 +561,7 @@ export class EffectCall {
   /** Throws `error` unless all receipts are there. If their instance has ended, the owner lets the handler run again. */
   #answerOf(found: Receipts, instance: number, error: unknown): EffectAnswer {
     if (found.length < this.#ids.length) throw error;
+    checkWhole(this.#context.sql, found);
     return {
       result: resultIn(found),
       commit: { instance, receipts: this.#ids },

@@ -46,9 +46,11 @@ export function lockOf(source: string): string {
 
 /** The statements for one schema. */
 export class EffectSql {
+  readonly table: string;
   readonly #effect: string;
 
   constructor(schema: string) {
+    this.table = `"${schema}".effects`;
     this.#effect = `"${schema}".effect`;
   }
 
@@ -60,7 +62,8 @@ export class EffectSql {
       readonly op: "claim";
       readonly source: string;
     },
-  ): Promise<Claimed | "elsewhere" | "fenced"> {
+    reportsReadOnly: boolean,
+  ): Promise<Claimed | "elsewhere" | "fenced" | "readOnly"> {
     const values: string[] = [];
     // The values consist of numbers and hexadecimal digits, and have no text of a user.
     const pass = (value: string): string =>
@@ -70,15 +73,20 @@ export class EffectSql {
     const claim = args.round === undefined
       ? `${this.#effect}(${pass(json)})`
       : this.#unlessLocked(pass(lockOf(args.source)), pass(json));
+    // After an error, the transaction could not end its own backend.
+    const checked = reportsReadOnly
+      ? `case when current_setting('transaction_read_only') = 'on' then '"readOnly"' else ${claim} end`
+      : claim;
     // The arguments run in order. The result is no JSON, so no plugin of the application parses it.
     const text = textOf(
       await query(
-        `select concat(pg_current_xact_id_if_assigned(), ${take}, ':', ${claim}) as result`,
+        `select concat(pg_current_xact_id_if_assigned(), ${take}, ':', ${checked}) as result`,
         ...values,
       ),
     );
     const colon = text.indexOf(":");
     const answer: unknown = JSON.parse(text.slice(colon + 1));
+    if (answer === "readOnly") return answer;
     if (answer === "locked") return "fenced";
     if (answer === "elsewhere" || answer === "fenced") return answer;
     const [transaction, known] = CLAIM(answer);
@@ -104,6 +112,26 @@ export class EffectSql {
     // Deferred triggers run with the role of the function.
     if (before && before !== role) await swapRole(query, before);
     return id;
+  }
+
+  /** Returns a statement that gives committed receipts empty notes or none, and returns their number. */
+  mark(ids: readonly string[], isPartial: boolean): string {
+    const args =
+      `json_build_object('op', 'store', 'transaction', pg_current_xact_id()::text, 'ids', array[id]::text, 'notes', ${
+        isPartial ? "''" : "null"
+      })`;
+    return `select count(${this.#effect}(${args}::text))::text from unnest('${
+      arrayOf(ids)
+    }'::uuid[]) id`;
+  }
+
+  /** Resolves to a value that changes whenever this transaction writes a row. */
+  async writes(query: Query): Promise<string> {
+    return textOf(
+      await query(
+        "select sum(n_tup_ins + n_tup_upd + n_tup_del)::text as writes from pg_stat_xact_user_tables",
+      ),
+    );
   }
 
   async transactionId(query: Query): Promise<string> {

@@ -88,6 +88,24 @@ export function warnOfSize(node: BackendContext): void {
   );
 }
 
+export function warnOfReadOnly(node: BackendContext): void {
+  warn(
+    node,
+    "read-only",
+    "once() gets read-only connections. Connect its pool to the primary. With Kysely or a wrapper, pass once(db, work, { pool }), so that it can close the connections to an old primary",
+  );
+}
+
+export function warnOfUnmarked(node: BackendContext, error: unknown): void {
+  warn(
+    node,
+    "unmarked",
+    `once() cannot record whether a function that has committed by itself has finished, so check its work before a retry: ${
+      messageOf(error)
+    }`,
+  );
+}
+
 export function warnOfSilence(node: BackendContext): void {
   warn(
     node,

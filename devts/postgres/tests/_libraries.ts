@@ -48,7 +48,8 @@ export type Settings =
     readonly max: number;
   };
 
-export type Connect = (settings: Settings) => Connected;
+/** `isPooled` is true behind a PgBouncer, which may not know named statements. */
+export type Connect = (settings: Settings, isPooled?: boolean) => Connected;
 
 /** Compiles only if a transaction has exactly this type. */
 export function typed<T>(): <U>(
@@ -115,7 +116,10 @@ export function connectedLite(db: PGlite): Connected {
   );
 }
 
-function sqlOf({ connectionString, max }: Settings): postgresJs.Sql {
+function sqlOf(
+  { connectionString, max }: Settings,
+  isPooled = false,
+): postgresJs.Sql {
   const from = (value: unknown): unknown =>
     typeof value === "string" && /^[["]/.test(value)
       ? JSON.parse(value)
@@ -123,8 +127,7 @@ function sqlOf({ connectionString, max }: Settings): postgresJs.Sql {
   const transform = { column: { from: postgresJs.toCamel }, value: { from } };
   return postgresJs(connectionString, {
     max,
-    prepare: false,
-    backoff: () => 0,
+    ...isPooled && { prepare: false },
     onnotice() {},
     transform,
   });
@@ -186,10 +189,11 @@ export const LIBRARIES = {
       () => pool.end(),
     );
   },
-  "postgres.js": (settings) => connectedSql(sqlOf(settings)),
+  "postgres.js": (settings, isPooled?) =>
+    connectedSql(sqlOf(settings, isPooled)),
   "Drizzle on pg": (settings) => drizzleOnPg(settings, false),
-  "Drizzle on postgres.js"(settings) {
-    const sql = sqlOf(settings);
+  "Drizzle on postgres.js"(settings, isPooled?) {
+    const sql = sqlOf(settings, isPooled);
     return connected(
       drizzleJs(sql),
       (tx, text) => tx.execute(raw.raw(text)),

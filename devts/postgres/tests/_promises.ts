@@ -40,6 +40,14 @@ async function sellOnce(trial: Trial, item: string): Promise<void> {
   );
 }
 
+/** Calls `once` again after a failure, as a retry does. */
+function twice(trial: Trial, work: (tx: Tx) => unknown): Promise<unknown> {
+  const { transact } = trial.library;
+  return trial.job((once) =>
+    transact(once, work).catch(() => transact(once, work))
+  ).result;
+}
+
 /** Checks that a call which has sold "a" frees that row and the only connection in time. */
 async function assertFreed(trial: Trial, { result }: Call): Promise<void> {
   let isFree = false;
@@ -166,6 +174,62 @@ const SCENARIOS: Readonly<Record<string, Scenario>> = {
         await assert.rejects(result, /Cannot commit once/);
       },
     },
+  "a helper that outlasts the wait for it commits nothing": {
+    sold: "",
+    async run(trial) {
+      const helper = async (tx: Tx): Promise<void> => {
+        for (let n = 0; n < 1_000; n++) await sell(tx, `${n}`);
+      };
+      const { result } = trial.call((tx) => void helper(tx).catch(() => {}));
+      await assert.rejects(result, /still sends statements/);
+    },
+  },
+  "a failure after an inner commit also fails the repeat": {
+    sold: "a",
+    async run(trial) {
+      const work = async (tx: Tx): Promise<void> => {
+        await sell(tx, "a");
+        await tx.run("commit");
+        await tx.run("do 'begin raise deadlock_detected; end'");
+      };
+      await assert.rejects(
+        twice(trial, work),
+        /PermanentError.*COMMIT of its own/,
+      );
+    },
+  },
+  "a function that commits all its work and returns succeeds": {
+    sold: "a",
+    async run(trial) {
+      await assert.doesNotReject(twice(trial, async (tx) => {
+        await sell(tx, "a");
+        await tx.run("commit");
+      }));
+    },
+  },
+  "a function that goes on after an inner rollback is not retried": {
+    sold: "b",
+    async run(trial) {
+      const { result } = trial.call(async (tx) => {
+        await sell(tx, "a");
+        await tx.run("rollback");
+        await sell(tx, "b");
+      });
+      await assert.rejects(result, /PermanentError.*ROLLBACK/);
+    },
+  },
+  "a read-only connection is replaced": {
+    settings: { max: 1 },
+    except: /PGlite|without its pool/,
+    sold: "a",
+    async run(trial) {
+      // Behind a pooler, the storage could get that backend.
+      if (!trial.setup.poolerUrl) {
+        await trial.library.onPool("set default_transaction_read_only = on");
+      }
+      await sellOnce(trial, "a");
+    },
+  },
   "only a savepoint lets a function go on after an error": {
     sold: "a c",
     async run(trial) {

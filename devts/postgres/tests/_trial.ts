@@ -65,7 +65,10 @@ export class Trial {
     const warn = (line: string): void => void this.warnings.push(line);
     this.address = address;
     this.#admin = lite ?? new pg.Pool({ connectionString: url });
-    this.#library = setup.connect({ connectionString: address.url, max: 3 });
+    this.#library = setup.connect(
+      { connectionString: address.url, max: 3 },
+      Boolean(poolerUrl),
+    );
     this.node = createNode({
       cluster: crypto.randomUUID(),
       storage: (setup.postgres ?? postgres)(lite ?? poolerUrl ?? url),
@@ -115,7 +118,7 @@ export class Trial {
       connectionString: this.address.url,
       max: 3,
       ...settings,
-    });
+    }, Boolean(this.setup.poolerUrl));
     await this.sql("delete from sales");
   }
 

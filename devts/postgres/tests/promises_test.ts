@@ -80,6 +80,23 @@ const FAULTS: readonly (readonly [
     "connection: held.client,",
     "",
   ],
+  [
+    "pg",
+    "a helper that outlasts",
+    "effect_call.ts",
+    "gate.hasOverflowed",
+    "false",
+  ],
+  ["pg", "a failure after an inner", "effect_call.ts", "await mark(true);", ""],
+  [
+    "pg",
+    "a function that commits all",
+    "effect_call.ts",
+    "hasReturned && !one.hasRemainder",
+    "false",
+  ],
+  ["pg", "a function that goes on", "pg.ts", "this.#hasSentOutside = true", ""],
+  ["Kysely", "a read-only", "effect_call.ts", "this.#staleLeft > 0", "false"],
   ["pg", "a statement that fails after", "gate.ts", "this.admitted++;", ""],
   [
     "Kysely",

@@ -28,6 +28,13 @@ export interface OnceOptions {
    */
   readonly conflictRetry?: "handler" | "function";
   /**
+   * `true` also fails work that only may be half done: if `work` returns any query builder, leaves a loop of reads
+   * running, or throws after it has sent statements behind a `ROLLBACK` of its own. The latter is not retried.
+   *
+   * @default {true if the node has `defaults: "1.0"`, otherwise false}
+   */
+  readonly strict?: boolean;
+  /**
    * The pool of `pg` behind a database that hides it, such as Kysely. With it, `once` leaves connections to your other
    * queries, and can terminate a connection that does not answer.
    *

@@ -955,7 +955,7 @@ const RULES: Readonly<Record<string, Rule>> = {
       await db.end();
       assertEquals(await shop.sold(), "a b");
     },
-    faults: [["hasPromises(result)", "false", "topic", "attempt.ts"]],
+    faults: [["hasPromises(result) ?", "false ?", "topic", "effects.ts"]],
   },
 
   "a transaction that another user of the pool has left open does not commit": {

@@ -1,0 +1,64 @@
+/**
+ * An application can leave a transaction open on a connection that the storage shares. A statement in such a **foreign**
+ * transaction is answered, but not committed. In a pool, that is a leak, and devts ends it. A single connection may be
+ * in a transaction on purpose, as in a test, so devts leaves that alone.
+ */
+import {
+  type BackendContext,
+  propertiesOf,
+  warnEvery,
+} from "@devts/node/internal";
+import { PassingError } from "./failures.ts";
+import { boolean, resultOf, string } from "./results.ts";
+import type { Session } from "./session.ts";
+
+/** The node that uses a client, and its option. */
+export interface Sharing {
+  readonly node: Pick<BackendContext, "clock" | "logger">;
+  readonly allowOpenTransaction: boolean;
+}
+
+/** Returns the error of a statement that was answered in a foreign transaction. */
+export function foreignError(): PassingError {
+  return new PassingError(
+    "its connection is in a transaction of the application, so nothing commits. End that transaction, or give postgres() a URL. For a test on a single connection, pass allowOpenTransaction: true",
+  );
+}
+
+export function warnOfLeak({ node }: Sharing): void {
+  warnEvery(
+    node,
+    60_000,
+    "leaked transaction",
+    "postgres() got a connection with an open transaction from the application's pool, and has closed it, which rolls that back. Find the code that releases a connection without a commit or a rollback",
+  );
+}
+
+/**
+ * Selects an expression with a driver that may hide the state of its connection. If there is a doubt, it asks the
+ * database whether the statement has committed. `open` is the id of its transaction if it has not.
+ */
+export async function selectChecked(
+  { node: { clock } }: Sharing,
+  query: Session["query"],
+  expression: string,
+  values: string[],
+  isDoubtful = (): boolean => false,
+): Promise<{ rows: readonly unknown[]; open?: string }> {
+  const sent = clock.now();
+  const id = "pg_current_xact_id_if_assigned()";
+  const [row] = await query(
+    `select concat(${id}, ' ', 1000 * extract(epoch from statement_timestamp() - now())) as before, ${expression} as result, concat(${id}, ' ') as after`,
+    values,
+  );
+  // A driver may rename columns.
+  const [before, result, after] = Object.values(propertiesOf(row));
+  const [earlier, age] = string(before).split(" ");
+  const open = string(after).trim();
+  const rows = [{ result }];
+  // A transaction of its own has not written yet, and is younger than this call.
+  const seemsOwn = earlier === "" && Number(age) <= clock.now() - sent;
+  if (open === "" || seemsOwn && !isDoubtful()) return { rows };
+  const status = `select (pg_xact_status('${open}') = 'committed')::text`;
+  return boolean(resultOf(await query(status, []))) ? { rows } : { rows, open };
+}

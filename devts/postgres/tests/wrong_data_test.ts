@@ -1,0 +1,418 @@
+/** Mistakes of an application, defaults of its libraries and moves of its database give no wrong data. */
+import { assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { drizzle } from "drizzle-orm/node-postgres";
+import { drizzle as drizzleSql } from "drizzle-orm/postgres-js";
+import knex from "knex";
+import { Kysely, PostgresDialect } from "kysely";
+import pg from "pg";
+import postgresJs from "postgres";
+import { Sequelize } from "sequelize";
+import { createNode, type Node } from "@devts/devts";
+import { jobs, type Once, PermanentError } from "@devts/devts/jobs";
+import { topic } from "@devts/devts/topics";
+import { memory } from "@devts/devts/transport/memory";
+import { workflow } from "@devts/devts/workflows";
+import { propertiesOf } from "@devts/node/internal";
+import { KeyedObject, objects } from "@devts/node/objects";
+import { Log } from "../../../node/tests/_support.ts";
+import { prismaClient } from "../_prisma.ts";
+import { DatabaseAddress } from "../_proxy.ts";
+import { Postgres, POSTGRES_BIN, sql } from "../_server.ts";
+import { at, invoke } from "../libraries/library.ts";
+import { postgres, type PostgresStorage } from "../mod.ts";
+import { grantSql, migrationSql } from "../schema.ts";
+import { connected, LIBRARIES } from "./_libraries.ts";
+import { Trial, until } from "./_trial.ts";
+
+const SELL = "insert into sales values ('a')";
+
+class Order extends KeyedObject {
+  set(state: string | number): void {
+    this.store.set("state", state);
+  }
+}
+
+function newNode(storage: PostgresStorage, logger = new Log()): Node {
+  return createNode({
+    cluster: crypto.randomUUID(),
+    storage,
+    transport: memory(),
+    logger,
+  });
+}
+
+function newPool(
+  stack: AsyncDisposableStack,
+  connectionString: string,
+  max = 2,
+): pg.Pool {
+  return stack.adopt(
+    new pg.Pool({ connectionString, max }).on("error", () => {}),
+    (one) => one.end(),
+  );
+}
+
+function newSql(
+  stack: AsyncDisposableStack,
+  url: string,
+  options: object = {},
+): postgresJs.Sql {
+  return stack.adopt(
+    postgresJs(url, options),
+    (one) => one.end({ timeout: 0.1 }),
+  );
+}
+
+async function stored(url: string, { cluster }: Node): Promise<unknown[]> {
+  const rows = await sql(
+    url,
+    "select value from devts.objects where cluster = $1",
+    [cluster],
+  );
+  return rows.map(({ value }) => value);
+}
+
+Deno.test({
+  name: "once never reports half of its work as done",
+  ignore: !POSTGRES_BIN,
+  async fn(test) {
+    await using server = await Postgres.start();
+    await using stack = new AsyncDisposableStack();
+    const { url } = server;
+    const pool = newPool(stack, url, 10);
+    const viaKnex = stack.adopt(
+      knex({ client: "pg", connection: url }),
+      (one) => one.destroy(),
+    );
+    const trial = await Trial.start({ name: "pg", connect: LIBRARIES.pg, url });
+    stack.defer(() => trial.close());
+    const marked = async (): Promise<number> =>
+      (await trial.sql("select from devts.effects where notes = ''")).length;
+
+    await test.step("an abort after an inner commit marks the receipt until the function returns", async () => {
+      const resumed = Promise.withResolvers<void>();
+      const committed = Promise.withResolvers<unknown>();
+      const call = trial.call((tx) =>
+        tx.run("commit").then(committed.resolve).then(() => resumed.promise)
+      );
+      await committed.promise;
+      await call.abort();
+      await assertRejects(() => call.result, PermanentError);
+      assertEquals(await marked(), 1);
+      resumed.resolve();
+      await until(async () => await marked() === 0);
+    });
+
+    await test.step("jobs, messages, batches and steps fail after an inner commit, until the operator accepts it", async () => {
+      await using node = newNode(postgres(url));
+      const half = async (tx: pg.PoolClient, _?: unknown): Promise<void> => {
+        await tx.query("commit");
+        throw new Error("half");
+      };
+      const queue = node.use("queue", jobs<null>());
+      const sales = node.use("sales", topic<null>());
+      const flow = node.use(
+        "flow",
+        workflow((step, _: null) =>
+          step.do("half", ({ once }) => once(pool, half))
+        ),
+      );
+      await node.start();
+      queue.work((_, { once }) => once(pool, half));
+      await sales.publishMany([{ data: null }, { data: null }]);
+      sales.consume("one", (_, { once }) => once(pool, half));
+      sales.consumeBatches("many", (_, { once }) => once(pool, half));
+      sales.consumeBatches(
+        "builders",
+        (_, { once }) =>
+          once(
+            drizzle(pool),
+            (tx, unseen) => unseen.map(() => tx.execute(SELL)),
+          ),
+        { attempts: 1 },
+      );
+      await until(async () =>
+        (await sales.stats()).consumers.map(({ failed }) => failed)
+          .join() ===
+          "2,2,2"
+      );
+      await assertRejects(
+        async () => flow.result(await flow.start(null)),
+        Error,
+        "COMMIT of its own",
+      );
+      const id = await queue.add(null);
+      await assertRejects(() => queue.result(id), Error, "COMMIT of its own");
+      await queue.retry(id);
+      const { message } = await assertRejects(() => queue.result(id), Error);
+      await trial.sql(/update .*'/.exec(message)?.[0] ?? "");
+      await queue.retry(id);
+      await queue.result(id);
+    });
+
+    await test.step("a second transaction that cannot commit leaves the work partial", async () => {
+      for (const last of [SELL, "select 1 / 0"]) {
+        const { result } = trial.call(async (tx) => {
+          await tx.run("commit; begin");
+          await tx.run(last).then(null, () => {});
+          return "sold";
+        });
+        await assertRejects(() => result, PermanentError);
+      }
+    });
+
+    await test.step("commit() of Knex and Sequelize succeeds only if the function then returns", async () => {
+      const orm = stack.adopt(
+        new Sequelize(url, { logging: false, dialectModule: pg }),
+        (one) => one.close(),
+      );
+      for (const db of [viaKnex, orm]) {
+        for (const throws of [false, true]) {
+          const run = (once: Once): Promise<void> =>
+            once(db, async (tx) => {
+              await tx.commit();
+              await trial.sql("select pg_sleep(0.1)");
+              if (throws) throw new Error("half");
+            });
+          const { result } = trial.job((once) =>
+            run(once).catch(() => run(once))
+          );
+          await (throws ? assertRejects(() => result, PermanentError) : result);
+        }
+      }
+    });
+
+    await test.step("a throw after an inner rollback is permanent only with strict, and after further statements", async () => {
+      for (
+        const [strict, goesOn] of [[true, true], [true, false], [
+          false,
+          true,
+        ]] as const
+      ) {
+        const { result } = trial.call(async (tx) => {
+          await tx.run("rollback");
+          if (goesOn) await tx.run("select");
+          throw new Error("undone");
+        }, { strict });
+        assertEquals(
+          await assertRejects(() => result) instanceof PermanentError,
+          strict && goesOn,
+        );
+      }
+    });
+
+    await test.step("query builders that never ran are refused", async () => {
+      const kysely = new Kysely<{ sales: { item: string } }>({
+        dialect: new PostgresDialect({ pool }),
+      });
+      const handlers: ((once: Once) => unknown)[] = [
+        (once) => once(viaKnex, (tx) => [tx("sales").insert({ item: "a" })]),
+        (once) =>
+          once(kysely, (tx) => tx.insertInto("sales").values({ item: "a" })),
+      ];
+      for (const one of handlers) {
+        await assertRejects(
+          () => trial.job(one).result,
+          TypeError,
+          "query builders",
+        );
+      }
+    });
+
+    await test.step("postgres.js with max_pipeline: 0 is refused before it begins", async () => {
+      const client = newSql(stack, url, { "max_pipeline": 0 });
+      for (const db of [client, drizzleSql(client)]) {
+        await assertRejects(
+          () => trial.job((once) => once(db, () => {})).result,
+          TypeError,
+          "max_pipeline",
+        );
+      }
+      assertEquals(await trial.open(), 0);
+    });
+
+    await test.step("a nested write of Prisma ends at the default time limit, also with an extension", async () => {
+      await trial.sql("create table part (id int primary key, parent int)");
+      const prisma = stack.adopt(prismaClient(url), (one) => one.$disconnect());
+      const holder = await pool.connect();
+      try {
+        await holder.query("begin; lock table part");
+        await Promise.all([prisma, prisma.$extends({})].map(async (db, id) => {
+          const data = { id, parts: { create: { id: id + 2 } } };
+          const { result } = trial.job(
+            (once) =>
+              once(
+                db,
+                (tx) =>
+                  invoke(at(propertiesOf(tx), "part"), "create", { data }),
+              ),
+            30_000,
+          );
+          const error = await assertRejects(
+            () => result,
+            Error,
+            "timeout of 5000 ms",
+          );
+          assertEquals(propertiesOf(error).code, "P2028");
+        }));
+      } finally {
+        holder.release(true);
+      }
+      await prisma.$disconnect();
+      assertEquals(await trial.sql("select from part"), []);
+    });
+  },
+});
+
+Deno.test({
+  name: "the storage shares its connections and its database",
+  ignore: !POSTGRES_BIN,
+  async fn(test) {
+    await using server = await Postgres.start({ "extra_float_digits": "0" });
+    await using stack = new AsyncDisposableStack();
+    const { url } = server;
+
+    await test.step("no write is acknowledged inside a leaked transaction", async () => {
+      const [pool, js] = [newPool(stack, url), newSql(stack, url, { max: 2 })];
+      for (const client of [pool, js]) {
+        const log = new Log();
+        await using node = newNode(postgres(client), log);
+        const orders = node.use("orders", objects(Order, { timeout: 60_000 }));
+        await node.start();
+        await orders.get("a").set("open");
+        const take = () => client === pool ? pool.connect() : js.reserve();
+        const held = [await take(), await take()];
+        for (const one of held) {
+          await ("unsafe" in one
+            ? one.unsafe("begin; select pg_sleep(0.1)")
+            : one.query("begin"));
+        }
+        for (const one of held) one.release();
+        await orders.get("a").set("paid");
+        assertEquals(await stored(url, node), ["paid"]);
+        assertMatch(log.of("warn").join(), /an open transaction/);
+      }
+    });
+
+    await test.step("on a single connection, a write waits for the end of the transaction", async () => {
+      const single = stack.adopt(new pg.Client(url), (one) => one.end());
+      await single.connect();
+      for (const client of [single, newPool(stack, url, 1)]) {
+        const log = new Log();
+        await using node = newNode(
+          postgres(client, { allowOpenTransaction: false }),
+          log,
+        );
+        const orders = node.use("orders", objects(Order, { timeout: 60_000 }));
+        await node.start();
+        await orders.get("a").set("open");
+        await client.query("begin");
+        const written = orders.get("a").set("paid");
+        await until(() => /in a transaction/.test(log.of("error").join()));
+        await client.query("rollback");
+        await written;
+        assertEquals(await stored(url, node), ["paid"]);
+      }
+    });
+
+    await test.step("a server makes the views of an older schema exact, or starts with a warning", async () => {
+      const limited = Object.assign(new URL(url), {
+        username: "limited",
+        password: "limited",
+      }).href;
+      await sql(
+        url,
+        `${
+          migrationSql("devts")
+        }; alter function devts.unpack reset extra_float_digits;
+        create role limited login password 'limited'; ${
+          grantSql("devts", "limited")
+        }`,
+      );
+      for (
+        const [own, shown] of [[limited, 1234567890123460], [
+          url,
+          1234567890123456,
+        ]] as const
+      ) {
+        const log = new Log();
+        await using node = newNode(postgres(own), log);
+        const orders = node.use("orders", objects(Order));
+        await node.start();
+        await orders.get("a").set(1234567890123456);
+        assertEquals(await stored(url, node), [shown]);
+        assertEquals(
+          /round numbers/.test(log.of("warn").join()),
+          own === limited,
+        );
+      }
+    });
+  },
+});
+
+Deno.test({
+  name:
+    "once and labels follow a switchover that leaves connections open, to a database without triggers",
+  ignore: !POSTGRES_BIN,
+  async fn() {
+    await using old = await Postgres.start();
+    await using servers = new AsyncDisposableStack();
+    await using address = await DatabaseAddress.of(old);
+    await using stack = new AsyncDisposableStack();
+    const prisma = prismaClient(address.url);
+    const libraries = [
+      ...Object.values(LIBRARIES).map((connect) =>
+        connect({ connectionString: address.url, max: 3 })
+      ),
+      connected(
+        prisma,
+        (tx, text) => tx.$executeRawUnsafe(text),
+        () => prisma.$disconnect(),
+      ),
+    ];
+    for (const { close } of libraries) {
+      stack.defer(async () => void await close());
+    }
+    await using node = newNode(postgres(newSql(stack, address.url)));
+    const orders = node.use(
+      "orders",
+      objects(Order, {
+        timeout: 60_000,
+        labels: (store) => ({ state: store.get<string>("state") }),
+      }),
+    );
+    const queue = node.use("sales", jobs<number, unknown>({ attempts: 1 }));
+    await node.start();
+    queue.work((n, { once }) =>
+      libraries[n]?.transact(once, async (tx) => void await tx.run(SELL))
+    );
+    await sql(old.url, "create table sales (item text)");
+    await orders.get("first").set("open");
+
+    await sql(old.url, "alter system set default_transaction_read_only = on");
+    await sql(old.url, "select pg_reload_conf()");
+    const next = servers.use(await old.copy("standby"));
+    await sql(next.url, "alter system reset default_transaction_read_only");
+    await sql(next.url, "select pg_reload_conf()");
+    await sql(
+      next.url,
+      "begin read write; drop trigger add_labels on devts.rows; drop trigger drop_labels on devts.rows; commit",
+    );
+    await Promise.all(
+      libraries.flatMap(({ onPool }) =>
+        [1, 2, 3].map(() => onPool("select 1"))
+      ),
+    );
+    address.pointTo(next);
+
+    await orders.get("first").set("paid");
+    await orders.get("second").set("open");
+    const { items } = await orders.find({ state: "open" });
+    assertEquals(items.map(({ key }) => key), ["second"]);
+    for (const n of libraries.keys()) await queue.result(await queue.add(n));
+    assertEquals(
+      (await sql(next.url, "select from sales")).length,
+      libraries.length,
+    );
+  },
+});

@@ -1,0 +1,23 @@
+/** A query builder of Drizzle, Knex or Kysely runs again each time, and does not say whether it has run. So `once` runs none. */
+import { propertiesOf } from "@devts/node/internal";
+
+/** Pairs of methods by which a builder is recognized. */
+const METHODS = [["getSQL", "then"], ["toSQL", "then"], ["compile", "execute"]];
+
+/** @throws {TypeError} If the result of a function has more builders than may have run. */
+export function checkBuilders(result: unknown, mayHaveRun: number): void {
+  const all = Array.isArray(result) ? result : [result];
+  if (all.length <= mayHaveRun || all.filter(isBuilder).length <= mayHaveRun) {
+    return;
+  }
+  throw new TypeError(
+    "Cannot commit once(): its function returns query builders, which once() does not run. Execute and await each query inside that function",
+  );
+}
+
+function isBuilder(value: unknown): boolean {
+  const own = propertiesOf(value);
+  return METHODS.some((pair) =>
+    pair.every((name) => typeof own[name] === "function")
+  );
+}
