@@ -9,6 +9,10 @@ import { readOldShare } from "./heap.ts";
 const TIGHT = 0.8;
 /** Share that the next collection must not find, if the heap keeps growing as it does. */
 const FATAL = 0.9;
+/** Share from which a growing heap is relieved once an eviction has helped. Each close call risks the process. */
+const EARLY = 0.75;
+/** Largest share that is taken for garbage which a collection has missed. */
+const PEAK = 0.1;
 /** Smallest change of the share that counts. */
 const STEP = 0.02;
 
@@ -21,9 +25,10 @@ export class HeapGuard {
   /** The share after the last collection, and by how much it had grown. */
   #share = 1;
   #growth = 0;
-  /** The share at the last eviction and one collection earlier, until it falls below both: a peak would have ended anyway. */
-  #eviction: { readonly at: number; readonly before: number } | null = null;
+  /** The share at the last eviction, until it falls below `goal`. */
+  #eviction: { readonly at: number; readonly goal: number } | null = null;
   #hasJustEvicted = false;
+  #hasHelped = false;
 
   /** `evict` evicts some objects, and returns false if none is idle. The guard ends when it is collected itself. */
   constructor(evict: () => boolean) {
@@ -37,13 +42,20 @@ export class HeapGuard {
     // A single jump, as when the application loads a table, is no trend.
     const trend = Math.min(growth, this.#growth);
     [this.#share, this.#growth] = [share, growth];
-    if (share < (this.#eviction?.before ?? 0) - STEP) this.#eviction = null;
-    const isDue = share >= TIGHT && share + trend >= FATAL &&
+    if (share < (this.#eviction?.goal ?? 0)) {
+      this.#eviction = null;
+      this.#hasHelped = true;
+    }
+    const isFatal = share >= TIGHT && share + trend >= FATAL;
+    const isRecurring = this.#hasHelped && share >= EARLY && growth > STEP;
+    const isDue = (isFatal || isRecurring) &&
       share > (this.#eviction?.at ?? 0) + STEP;
     // This collection may have begun before the last eviction.
     this.#hasJustEvicted = isDue && !this.#hasJustEvicted && this.#evict();
     if (this.#hasJustEvicted) {
-      this.#eviction = { at: share, before: Math.min(before, share) };
+      // A small peak would have ended anyway, so the share must fall below its start.
+      const goal = Math.max(Math.min(before, share) - STEP, share - PEAK);
+      this.#eviction = { at: share, goal };
     }
   }
 

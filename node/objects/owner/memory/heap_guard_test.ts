@@ -5,9 +5,17 @@ import { HeapGuard } from "./heap_guard.ts";
 const COURSES: Record<string, [shares: number[], evictions: number[]]> = {
   "a tight but steady heap evicts nothing": [[10, 82, 84, 83, 85, 84], []],
   "nor does one that grows fast, and has room": [[10, 40, 75, 76], []],
-  "evictions that free memory go on": [[60, 72, 84, 60, 72, 84], [84, 84]],
+  "evictions that free memory go on, and begin earlier": [[
+    60,
+    72,
+    84,
+    60,
+    70,
+    77,
+  ], [84, 77]],
   "an eviction that frees nothing is the last": [[91, 91, 92, 91, 92], [91]],
   "unless the heap grows further": [[91, 91, 92, 94], [91, 94]],
+  "a large drop is a success": [[60, 72, 88, 72, 80], [88, 80]],
   "the end of a peak is no success": [[83, 92, 83, 83, 92, 83], [92]],
   "an eviction may show only in the second collection": [[88, 91, 94, 60], [
     91,
