@@ -19,6 +19,7 @@ import {
   DEFAULT_SCHEMA,
   inspectionSql,
   migrationSql,
+  NEEDED_VERSION,
   restoreRightsSql,
   tablesOf,
   VERSION,
@@ -66,7 +67,16 @@ export async function prepareSchema(
     found = await inspect(schema, statements);
     const hasAdvanced = found.version > before.version ||
       before.isRenamed && !found.isRenamed;
-    if (!hasAdvanced) throw explained(cause, schema, found);
+    if (hasAdvanced) continue;
+    if (found.version < NEEDED_VERSION || found.isRenamed) {
+      throw explained(cause, schema, found);
+    }
+    statements.warn(
+      `the schema "${schema}" lacks the view group_jobs, as this server cannot upgrade it to version ${VERSION} (${
+        messageOf(cause)
+      }). Let an administrator run the SQL of \`devts schema\``,
+    );
+    break;
   }
   const [version, usableSince] = await statements.call(
     "version",

@@ -14,7 +14,7 @@ const ROLES = ["app", "billing", "shipping", "clerk", "reader"];
 /** Returns the SQL that creates version 4, that of 0.5.0. */
 function fourthVersion(schema: string): string {
   return migrationSql(schema).replaceAll(
-    /if _version < [56] then/g,
+    /if _version < [5-9] then/g,
     "if false then",
   );
 }

@@ -38,6 +38,7 @@ import { INSERTS } from "./migrations/006_inserts.ts";
 import { PACKS } from "./migrations/006_packs.ts";
 import { KEY_PAGES } from "./migrations/006_pages.ts";
 import { SHORTCUT_FUNCTION, SHORTCUTS } from "./migrations/006_shortcuts.ts";
+import { GROUP_VIEW } from "./migrations/007_groups.ts";
 import { migrationOf, type Part } from "./migrations/part.ts";
 
 interface Migration {
@@ -117,9 +118,19 @@ const MIGRATIONS: readonly Migration[] = [
     sql: migrationOf(6, SIXTH, [...SECOND, ...THIRD, ...FOURTH, ...FIFTH]),
     usableSince: 1,
   },
+  {
+    sql: migrationOf(
+      7,
+      [GROUP_VIEW],
+      [SECOND, THIRD, FOURTH, FIFTH, SIXTH].flat(),
+    ),
+    usableSince: 1,
+  },
 ];
 
-/** The schema version that this release needs. */
+/** The oldest schema version on which a server of this release runs. */
+export const NEEDED_VERSION = 6;
+/** The schema version that this release creates. */
 export const VERSION: number = MIGRATIONS.length;
 /** The first version with the relay. */
 export const RELAY_VERSION = 4;

@@ -200,12 +200,25 @@ Deno.test({
       const { message } = await assertRejects(
         () => add(appUrl, "old"),
         StorageError,
-        "from version 1 to 6",
+        "from version 1 to 7",
       );
       assertStringIncludes(message, "devts schema --role ROLE --schema old");
       await sql(url, migrationSql("old"));
       assertEquals(await add(appUrl, "old"), 1);
       await sql(appUrl, "select old.add_job('shop', 'mails', '1')");
+    });
+
+    await test.step("such a role runs on version 6, which lacks only a view", async () => {
+      const sixth = migrationSql("sixth").replace(
+        "if _version < 7 then",
+        "if false then",
+      );
+      await sql(
+        url,
+        `${sixth}; grant usage on schema sixth to app; grant execute on all functions in schema sixth to app`,
+      );
+      assertEquals(await add(appUrl, "sixth"), 1);
+      await assertRejects(() => sql(url, "select from sixth.group_jobs"));
     });
 
     await test.step("an administrator upgrades a schema that the application owns", async () => {
