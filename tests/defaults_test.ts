@@ -25,6 +25,7 @@ import {
 } from "@devts/devts/workflows";
 import { Postgres, POSTGRES_BIN } from "../devts/postgres/_server.ts";
 import type { OptionDefaults } from "@devts/node/internal";
+import { Log } from "../node/tests/_support.ts";
 import { TEST_CONFIG } from "../tools/members.ts";
 
 type Defaults = NodeOptions["defaults"];
@@ -52,6 +53,9 @@ const TABLE = {
   heapReserve: [RESERVE, "auto"],
   allowLabelErrors: [true, false],
   partialFind: [false, true],
+  jitter: [0, 0.5],
+  awaitCancelled: [false, true],
+  includeOrphans: [true, false],
 } satisfies {
   [N in keyof OptionDefaults]: [OptionDefaults[N], OptionDefaults[N]];
 };
@@ -368,6 +372,116 @@ const PROBES: Probes = {
     await imports.result(await imports.add(null));
     assertEquals(functions, 2);
     return handlers === 2 ? "handler" : "function";
+  },
+
+  async jitter(defaults, options) {
+    using clock = testClock();
+    await using node = newNode(defaults);
+    const times = new Map<string, number>();
+    const failOnce = (name: string): void => {
+      const first = times.get(name);
+      times.set(name, Date.now() - (first ?? 0));
+      if (first === undefined) throw new Error("again");
+    };
+    const rules = { ...options, backoff: 100_000 };
+    const news = define.topic<string>("news");
+    const app = mount(node, {
+      news,
+      reader: define.consumer("reader", () => news, failOnce, rules),
+      mails: define.jobs("mails", failOnce, rules),
+      orders: define.workflow(
+        "orders",
+        (step, name: string) => step.do("pay", () => failOnce(name)),
+        rules,
+      ),
+    });
+    await node.start();
+    for (let n = 0; n < 10; n++) {
+      await app.news.publish(`message ${n}`, { key: `${n}` });
+      await app.mails.add(`job ${n}`);
+      await app.orders.start(`run ${n}`);
+    }
+    await clock.advance(200_000);
+    assertEquals(
+      times.values().filter((ms) => ms >= 100_000 && ms < 151_000).toArray()
+        .length,
+      30,
+    );
+    const spread = new Set(
+      [...times].filter(([, ms]) => ms > 101_000).map(([name]) => name[0]),
+    );
+    assert(spread.size === 0 || spread.size === 3);
+    return spread.size > 0 ? 0.5 : 0;
+  },
+
+  async awaitCancelled(defaults, options) {
+    using clock = testClock();
+    await using node = newNode(defaults);
+    const events: string[] = [];
+    const bank = Promise.withResolvers<void>();
+    const charges = define.jobs("charges", async () => {
+      await bank.promise;
+      events.push("charge");
+    }, options);
+    const orders = define.workflow("orders", async (step) => {
+      try {
+        await step.call("charge", charges, undefined, { timeout: 1_000 });
+      } catch {
+        await step.do("refund", () => events.push("refund"));
+      }
+    });
+    const app = mount(node, { charges, orders });
+    await node.start();
+    await app.orders.start();
+    await clock.advance(10_000);
+    bank.resolve();
+    await clock.advance(2_000);
+    assertEquals(events.length, 2);
+    return events[0] === "charge";
+  },
+
+  async includeOrphans(defaults, options) {
+    using clock = testClock();
+    const logger = new Log();
+    await using node = createNode({
+      cluster: crypto.randomUUID(),
+      defaults,
+      storage: memoryStorage(),
+      transport: memory(),
+      logger,
+    });
+    const charges = define.jobs(
+      "charges",
+      (_: string) => Promise.reject(new Error("no")),
+    );
+    const sales = define.workflow(
+      "sales",
+      (step, name: string) => step.call("charge", charges, name),
+    );
+    const orders = define.workflow(
+      "orders",
+      (step) => step.call("sell", sales, "expired ancestor"),
+      { keepFailed: 30_000 },
+    );
+    const app = mount(node, { charges, sales, orders });
+    await node.start();
+    await app.orders.start();
+    for (const id of ["kept", "removed"]) await app.sales.start(id, { id });
+    await clock.advance(10_000);
+    await app.sales.remove("removed");
+    await clock.advance(60_000);
+    const failed = await Array.fromAsync(app.charges.list("failed"));
+    const count = await app.charges.retryAll(options);
+    const note = logger.of("warn").find((line) =>
+      line.includes("runs were removed")
+    );
+    assertEquals(
+      failed.filter(({ id }) => note?.includes(id)).map(({ data }) => data)
+        .sort(),
+      ["expired ancestor", "removed"],
+    );
+    assert(count === 1 || count === 3);
+    return count === 3;
   },
 };
 

@@ -6,6 +6,7 @@ import {
   propertiesOf,
   quoted,
 } from "@devts/node/internal";
+import type { FailureQueue } from "../jobs/options.ts";
 import type { Definition } from "./types.ts";
 
 /** A function that takes definitions. */
@@ -42,6 +43,10 @@ export interface Parts<Handle = unknown> {
   work?(mount: Mount, handle: Handle): void;
   /** Returns the topic, if this is a consumer. */
   readonly topic?: () => unknown;
+  /** Is set for a queue. */
+  readonly queue?: FailureQueue & {
+    readonly onFailed: (() => unknown) | undefined;
+  };
   /** The classes, if this is a definition of errors. */
   readonly errors?: ErrorClasses;
   /** The verbs that take the definition itself, with data and options. */

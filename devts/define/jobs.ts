@@ -1,19 +1,27 @@
 /** `define.jobs`: a queue with its handler. */
-import type { OptionNames } from "@devts/node/internal";
-import { jobs } from "../jobs/jobs.ts";
-import { OPTIONS } from "../jobs/options.ts";
+import type { StandardSchema } from "@devts/node";
+import { isSchema, type OptionNames, propertiesOf } from "@devts/node/internal";
+import { jobsWith } from "../jobs/jobs.ts";
+import { type DefinedRules, OPTIONS, rulesOf } from "../jobs/options.ts";
+import { SIZES } from "../jobs/owner/sizes.ts";
 import type {
   AddOptions,
   JobContext,
   JobIdentity,
   Jobs,
   JobsOptions,
+  ScheduleOptions,
   WorkOptions,
 } from "../jobs/types.ts";
 import { checkCount } from "../work/attempts/checks.ts";
 import type { CallStepOptions, Stored } from "../workflows/types.ts";
 import { withContext } from "./context.ts";
-import { checkCode, checkDefinition, definitionOf } from "./definition.ts";
+import {
+  checkCode,
+  checkDefinition,
+  definitionOf,
+  partsOf,
+} from "./definition.ts";
 import type {
   DefinedContext,
   Definition,
@@ -39,15 +47,46 @@ export interface DefinedJobsOptions
   readonly perNode?: number;
 }
 
-/** The result of `define.jobs`. `T` is the data of a job, and `R` its result. */
-export interface JobsDefinition<T, R = void, Env = unknown>
-  extends Definition<Jobs<T, R>, Env> {
+/** The data that the queue of `onFailed` gets. */
+export interface FailedJob<T = unknown> {
+  /** Id of the job that has failed. */
+  readonly id: string;
+  /** Its data. */
+  readonly data: T;
+  /** Its last error, as `get` shows it. */
+  readonly error: string;
+}
+
+/** The options of `define.jobs` that depend on the data. The handler gets a `T`, and `add` takes an `I`. */
+export interface JobDataOptions<T, I = T> {
+  /**
+   * Returns the queue that gets a {@linkcode FailedJob} for each job that fails for good, but not for a cancelled one. It
+   * is a function, because the file of that queue may load later.
+   */
+  readonly onFailed?: () => Definition<
+    { readonly add: (data: FailedJob<NoInfer<T>>) => unknown }
+  >;
+  /** Schedules by their names. A deploy without one of them ends it. */
+  readonly schedules?: Readonly<
+    Record<
+      string,
+      & { readonly cron: string }
+      & NoInfer<
+        undefined extends I ? Partial<ScheduleOptions<I>> : ScheduleOptions<I>
+      >
+    >
+  >;
+}
+
+/** The result of `define.jobs`. `T` is the data of a job, `R` its result, and `I` the input of its schema. */
+export interface JobsDefinition<T, R = void, Env = unknown, I = T>
+  extends Definition<Jobs<T, R, R, I>, Env> {
   /** The signature of `publish` for it. */
-  readonly "~publish": Use<WithData<T, Omit<AddOptions, "transaction">>, void>;
+  readonly "~publish": Use<WithData<I, Omit<AddOptions, "transaction">>, void>;
   /** The signature of `step.call` for it. */
   readonly "~step.call": Use<
     WithData<
-      T,
+      I,
       Omit<AddOptions, "id" | "replace" | "transaction"> & CallStepOptions
     >,
     StepPromise<R>
@@ -62,6 +101,21 @@ export type DefinedJobContext<Env = unknown> =
 
 /** The part of `define` for queues. */
 export interface DefineJobs<Env> {
+  // Only overloads with equal type parameters give types to the parameters of a wrapper.
+  /** Defines a queue with a Standard Schema. `add` takes its input, refuses data that does not fit, and stores its output. */
+  jobs<T = void, R = void, I = T>(
+    name: string,
+    handler: (data: T, context: DefinedJobContext<Env>) => R | PromiseLike<R>,
+    options: DefinedJobsOptions & JobDataOptions<T, I> & {
+      readonly schema: StandardSchema<I, T>;
+    },
+  ): JobsDefinition<T, Stored<R>, Env, I>;
+  /** Defines a queue with its handler and its options, such as `onFailed` and `schedules`. */
+  jobs<T = void, R = void, _I = T>(
+    name: string,
+    handler: (data: T, context: DefinedJobContext<Env>) => R | PromiseLike<R>,
+    options: DefinedJobsOptions & JobDataOptions<T>,
+  ): JobsDefinition<T, Stored<R>, Env>;
   /**
    * Defines a queue with its handler. An attempt has a time limit of ten minutes by default.
    *
@@ -71,36 +125,60 @@ export interface DefineJobs<Env> {
    * console.log(await app.mails.result(await app.mails.add("ada"))); // prints sent to ada
    * ```
    */
-  jobs<T = void, R = void>(
+  jobs<T = void, R = void, _I = T>(
     name: string,
     handler: (data: T, context: DefinedJobContext<Env>) => R | PromiseLike<R>,
     options?: DefinedJobsOptions,
   ): JobsDefinition<T, Stored<R>, Env>;
 }
 
-const NAMES: OptionNames<DefinedJobsOptions> = {
+interface AllOptions
+  extends DefinedJobsOptions, Omit<DefinedRules, "onFailed"> {
+  readonly onFailed?: () => Definition;
+}
+
+const NAMES: OptionNames<AllOptions> = {
   ...OPTIONS,
+  schema: true,
+  onFailed: true,
+  schedules: true,
   perNode: true,
   doneOnReturn: true,
 };
 
-export const defineJobs: DefineJobs<unknown>["jobs"] = (
-  name,
-  handler,
-  options = {},
-) => {
+export const defineJobs: DefineJobs<unknown>["jobs"] = <D extends Definition>(
+  name: string,
+  handler: (data: never, context: DefinedJobContext) => unknown,
+  options: AllOptions = {},
+): D => {
   checkDefinition(name, options, NAMES);
   checkCode(name, handler, "its handler");
   const {
     perNode = 10,
     doneOnReturn = false,
     runTimeout = 600_000,
+    schema,
+    onFailed,
+    schedules = {},
     ...others
   } = options;
   checkCount(`Cannot define "${name}": perNode`, perNode, 1);
-  const queue = jobs<never, unknown>({ ...others, runTimeout });
+  checkDataOptions(`Cannot define "${name}": `, schema, schedules);
+  if (onFailed !== undefined) {
+    checkCode(name, onFailed, "`onFailed: () => queue`");
+  }
+  const queue = jobsWith<never, unknown>(
+    { ...others, runTimeout },
+    SIZES,
+    (): DefinedRules => ({
+      schema,
+      schedules,
+      onFailed: onFailed && partsOf(onFailed()).queue,
+    }),
+  );
   return definitionOf({
     name,
+    queue: { name, isFair: rulesOf(others).fair, onFailed },
     use: (mount) => mount.use(name, queue),
     work: (mount, handle) =>
       handle.work(
@@ -112,3 +190,23 @@ export const defineJobs: DefineJobs<unknown>["jobs"] = (
     data: ["publish", "step.call"],
   });
 };
+
+/** @throws {TypeError} If one of these options has the wrong shape. `mount` checks the fields of each schedule. */
+function checkDataOptions(
+  what: string,
+  schema: unknown,
+  schedules: unknown,
+): void {
+  if (schema !== undefined && !isSchema(schema)) {
+    throw new TypeError(
+      `${what}schema must be a Standard Schema, as those of Zod, Valibot and ArkType are`,
+    );
+  }
+  const isByName = typeof schedules === "object" && schedules !== null &&
+    !(Symbol.iterator in schedules) &&
+    Object.values(schedules).every((one) => "cron" in propertiesOf(one));
+  if (isByName) return;
+  throw new TypeError(
+    `${what}schedules must be an object such as { nightly: { cron: "0 2 * * *" } }`,
+  );
+}

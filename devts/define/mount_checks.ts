@@ -41,7 +41,7 @@ function valuesOf(value: unknown): unknown[] {
   return isGroup ? Object.values(value) : [];
 }
 
-/** @throws {TypeError} If two definitions of a node would share their data, or the topic of a consumer is missing. */
+/** @throws {TypeError} If two definitions of a node would share their data, or one that another needs is missing. */
 export function checkTogether(all: ReadonlySet<Definition>): void {
   const owners = new Map<string, object>();
   const claim = (title: string, owner: object): void => {
@@ -64,7 +64,34 @@ export function checkTogether(all: ReadonlySet<Definition>): void {
         definition,
       );
     } else claim(`definitions named "${name}"`, definition);
+    checkOnFailed([definition], all);
   }
+}
+
+/** Checks `onFailed` of the first queue of a path. The others lead to it. */
+function checkOnFailed(
+  path: readonly [Definition, ...Definition[]],
+  all: ReadonlySet<Definition>,
+): void {
+  const { name, queue } = partsOf(path[0]);
+  if (!queue?.onFailed) return;
+  const next = queue.onFailed();
+  const refusal = (why: string): TypeError =>
+    new TypeError(`${WHAT}onFailed of "${name}" ${why}`);
+  if (!isDefinition(next) || !partsOf(next).queue) {
+    throw refusal(
+      `must return the definition of a queue, not ${
+        quoted(propertiesOf(next).name ?? next)
+      }`,
+    );
+  }
+  if (!all.has(next)) {
+    throw refusal(`needs "${next.name}"; pass that to mount() too`);
+  }
+  if (path.includes(next)) {
+    throw refusal(`leads back to "${next.name}", so a failure would never end`);
+  }
+  checkOnFailed([next, ...path], all);
 }
 
 function topicOf(

@@ -1,5 +1,7 @@
 /** The routes that add a job, and read it. */
+import { InvalidData } from "../jobs/errors.ts";
 import { checkGroup, checkJob } from "../jobs/options.ts";
+import { PARSED_BY } from "../work/parsed_by.ts";
 import { demand } from "./access.ts";
 import type { ListedJobs, Rule } from "./definition.ts";
 import { Refusal } from "./errors.ts";
@@ -22,9 +24,16 @@ export async function addJob(
   const group = route.group &&
     await groupOf(route.group, request.caller.user, data);
   const all = { ...options, id, ...group && { group } };
-  return request.json({
-    id: await request.passOn(() => route.jobs.add(data, all)),
-  });
+  Object.defineProperty(all, PARSED_BY, { value: route.data });
+  try {
+    return request.json({
+      id: await request.passOn(() => route.jobs.add(data, all)),
+    });
+  } catch (error) {
+    throw error instanceof InvalidData
+      ? new Refusal(400, error.message.slice(0, 400))
+      : error;
+  }
 }
 
 /** @throws {TypeError} If the rule returns no group. The job would otherwise escape the share of its tenant. */

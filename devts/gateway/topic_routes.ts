@@ -1,6 +1,6 @@
 /** The route that publishes to a topic. Readers are watches: see `watch_routes.ts`. */
 import { propertiesOf } from "@devts/node/internal";
-import { PARSED_BY } from "../topics/parsed_by.ts";
+import { PARSED_BY } from "../work/parsed_by.ts";
 import { checkText } from "../work/attempts/checks.ts";
 import { demand } from "./access.ts";
 import type { ListedTopic } from "./definition.ts";

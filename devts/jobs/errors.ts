@@ -24,3 +24,6 @@ export class JobError extends Error {
     this.id = id;
   }
 }
+
+/** Thrown if the schema of a queue refuses some data. Applications see a `TypeError`. */
+export class InvalidData extends TypeError {}

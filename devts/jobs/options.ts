@@ -1,4 +1,5 @@
 /** Checks the options of `jobs()` and of its methods. */
+import type { StandardSchema } from "@devts/node";
 import { type OptionNames, propertiesOf } from "@devts/node/internal";
 import { OBJECTS_OPTIONS } from "@devts/node/objects/internal";
 import { transactionOf } from "../postgres/transactions.ts";
@@ -15,6 +16,7 @@ import {
   retryLogLevelOf,
 } from "../work/attempts/failure_log.ts";
 import {
+  checkJitter,
   checkRetryOptions,
   checkRunTimeout,
   type RetryRules,
@@ -34,13 +36,34 @@ import type {
 /** Maximum size in memory of the open jobs, of those that are done, and of the failed ones, in bytes. */
 const MAX_BYTES = 256 * 2 ** 20;
 
+/** The queue that the option `onFailed` names. */
+export interface FailureQueue {
+  readonly name: string;
+  readonly isFair: boolean;
+}
+
+/** The options that only a definition has. */
+export interface DefinedRules {
+  readonly schema?: StandardSchema | undefined;
+  readonly onFailed?: FailureQueue | undefined;
+  readonly schedules?: Readonly<
+    Record<
+      string,
+      Partial<ScheduleOptions<unknown>> & { readonly cron: string }
+    >
+  >;
+}
+
 /** The rules of a queue, the same on all nodes. `JobsOptions` describes all but the last one. */
-export interface QueueRules extends RetryRules {
+export interface QueueRules extends RetryRules, DefinedRules {
   readonly concurrency: number;
   readonly perKey: number;
   readonly fair: boolean;
   readonly rate: Rate | null;
   readonly ratePerKey: Rate | null;
+  readonly perGroup: number;
+  readonly ratePerGroup: Rate | null;
+  readonly awaitCancelled: boolean | undefined;
   readonly lease: number;
   readonly retryLogLevel: RetryLogLevel;
   readonly keep: number;
@@ -58,6 +81,10 @@ export const OPTIONS: OptionNames<JobsOptions> = {
   fair: true,
   rate: true,
   ratePerKey: true,
+  perGroup: true,
+  ratePerGroup: true,
+  jitter: true,
+  awaitCancelled: true,
   attempts: true,
   backoff: true,
   runTimeout: true,
@@ -103,8 +130,9 @@ export const UPDATE_FIELDS: OptionNames<JobUpdate<unknown>> = {
   priority: true,
 };
 
-export const RETRY_ALL_OPTIONS = { includeHandled: true };
+export const RETRY_ALL_OPTIONS = { includeHandled: true, includeOrphans: true };
 export const LIST_OPTIONS: OptionNames<ListOptions> = {
+  group: true,
   newestFirst: true,
   offset: true,
   limit: true,
@@ -115,6 +143,7 @@ export const SCHEDULE_OPTIONS: OptionNames<ScheduleOptions<unknown>> = {
   timeZone: true,
   missed: true,
   overlap: true,
+  group: true,
 };
 
 export const RESULT_OPTIONS = { signal: true };
@@ -123,6 +152,9 @@ export const WORK_OPTIONS: OptionNames<WorkOptions> = {
   concurrency: true,
   doneOnReturn: true,
 };
+
+/** The filters that select jobs which have not started. */
+export const WAITING: readonly JobFilter[] = ["waiting", "ready", "delayed"];
 
 /** The filters of `list` and `removeAll`. */
 export const FILTERS: readonly JobFilter[] = [
@@ -142,7 +174,10 @@ export const FILTERS: readonly JobFilter[] = [
  */
 export function rulesOf(options: JobsOptions): QueueRules {
   const { concurrency = Infinity, perKey = 1, attempts = 3 } = options;
-  const { backoff = 1_000, lease = 30_000, maxJobs, fair = false } = options;
+  const { backoff = 1_000, lease = 30_000, maxJobs, jitter } = options;
+  const { perGroup = Infinity, ratePerGroup = null, awaitCancelled } = options;
+  const limitsGroups = options.perGroup !== undefined || ratePerGroup !== null;
+  const { fair = limitsGroups } = options;
   const { keep = 3_600_000, keepFailed = 604_800_000 } = options;
   const { runTimeout = Infinity, rate = null, ratePerKey = null } = options;
   const what = "Cannot use jobs: ";
@@ -150,6 +185,7 @@ export function rulesOf(options: JobsOptions): QueueRules {
     const [name, value] of Object.entries({
       concurrency,
       perKey,
+      perGroup,
       attempts,
     })
   ) {
@@ -173,12 +209,24 @@ export function rulesOf(options: JobsOptions): QueueRules {
   checkRate(`${what}rate`, rate);
   checkRate(`${what}ratePerKey`, ratePerKey);
   checkChoice(`${what}fair`, fair, [true, false]);
+  checkRate(`${what}ratePerGroup`, ratePerGroup);
+  if (limitsGroups && !fair) {
+    throw new TypeError(
+      `${what}with perGroup or ratePerGroup, tenants take turns; remove \`fair: false\``,
+    );
+  }
+  checkJitter(what, jitter);
+  checkChoice(`${what}awaitCancelled`, awaitCancelled ?? false, [true, false]);
   return {
     concurrency,
     perKey,
     fair,
     rate,
     ratePerKey,
+    perGroup,
+    ratePerGroup,
+    jitter,
+    awaitCancelled,
     attempts,
     backoff,
     runTimeout,
@@ -189,6 +237,13 @@ export function rulesOf(options: JobsOptions): QueueRules {
     keepFailed,
     maxBytes: MAX_BYTES,
   };
+}
+
+/** Returns true if a queue counts the starts of jobs. */
+export function hasRate(
+  { rate, ratePerKey, ratePerGroup }: QueueRules,
+): boolean {
+  return (rate ?? ratePerKey ?? ratePerGroup) !== null;
 }
 
 function checkRate(what: string, rate: Rate | null): void {

@@ -14,8 +14,16 @@ export interface SharedOptions {
 /** Returns the options of a queue for other nodes. */
 export function sharedOptions(
   node: string,
-  { maxBytes: _, ...rules }: QueueRules,
+  { maxBytes: _, schema, onFailed, schedules = {}, ...plain }: QueueRules,
 ): SharedOptions {
+  const rules = {
+    ...plain,
+    jitter: plain.jitter || null,
+    awaitCancelled: plain.awaitCancelled || null,
+    schema: schema ? "set" : null,
+    onFailed: onFailed ? quoted(onFailed.name) : null,
+    schedules: Object.keys(schedules).sort().join(", ") || null,
+  };
   const entries = Object.entries(rules).map(([name, value]) => [
     name,
     typeof value === "object" && value !== null
@@ -34,7 +42,8 @@ export function describeDifferences(
 ): string | null {
   const differences = Object.entries(sharedOptions("", rules).values).flatMap(
     ([name, own]) => {
-      const other = String(owner.values[name] ?? own);
+      // An earlier release lacks the options that it would ignore.
+      const other = String(owner.values[name] ?? "not set");
       return other === own
         ? []
         : `${name} is ${own} here, and ${printable(other)} there`;

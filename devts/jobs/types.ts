@@ -48,16 +48,25 @@ export interface JobsOptions extends ObjectsOptions {
    * Lets tenants take turns, so that the backlog of one delays no other. The tenant of a job is its `group`, or else
    * its `key`. A `priority` then orders only the jobs of one tenant.
    *
-   * @default {false}
+   * @default {true with `perGroup` or `ratePerGroup`, otherwise false}
    */
   readonly fair?: boolean;
   /** Rate limit for all nodes together, such as `{ limit: 10, window: 1_000 }`. Retries count, too. */
   readonly rate?: Rate;
   /**
-   * Rate limit for the jobs of each `key`, such as those of one tenant. A key that has reached it delays no other
+   * Rate limit for the jobs of each `key`. A key that has reached it delays no other
    * job. Jobs without a key have no such limit.
    */
   readonly ratePerKey?: Rate;
+  /**
+   * Maximum number of jobs of one tenant that run at the same time, on all nodes together. It turns `fair` on. Jobs
+   * with neither `group` nor `key` have no such limit.
+   *
+   * @default {Infinity}
+   */
+  readonly perGroup?: number;
+  /** Rate limit for the jobs of each tenant. It turns `fair` on. */
+  readonly ratePerGroup?: Rate;
   /**
    * Number of attempts after which a job whose handler throws has failed.
    *
@@ -70,6 +79,19 @@ export interface JobsOptions extends ObjectsOptions {
    * @default {1_000}
    */
   readonly backoff?: number;
+  /**
+   * Fraction from 0 to 1 by which each backoff grows at most, at random. Jobs that fail together then retry apart.
+   *
+   * @default {0.5 if the node has `defaults: "1.0"`, otherwise 0}
+   */
+  readonly jitter?: number;
+  /**
+   * If `true`, a step learns that its running job was cancelled or removed only once the handler has stopped, or after
+   * `lease`. Its compensation then comes after the work.
+   *
+   * @default {true if the node has `defaults: "1.0"`, otherwise false}
+   */
+  readonly awaitCancelled?: boolean;
   /**
    * Time limit of an attempt, in ms. Afterwards its signal aborts, it counts as an error, and its slot and key
    * are free, even if the handler never returns.
@@ -158,6 +180,8 @@ export interface JobUpdate<T> extends Pick<AddOptions, "delay" | "priority"> {
 
 /** Options of {@linkcode Jobs.list}. */
 export interface ListOptions {
+  /** Selects the jobs that were added with this `group`. The list still reads those of all groups. */
+  readonly group?: string;
   /** Reverses the order. */
   readonly newestFirst?: boolean;
   /** Number of jobs to skip. */
@@ -188,10 +212,15 @@ export interface ScheduleOptions<T> {
    * @default {"allow"}
    */
   readonly overlap?: "allow" | "skip";
+  /** The tenant of the jobs, in a queue with `fair`. */
+  readonly group?: string;
 }
 
 /** A schedule, as {@linkcode Jobs.schedules} returns it. */
-export interface JobSchedule<T> extends Required<ScheduleOptions<T>> {
+export interface JobSchedule<T>
+  extends Required<Omit<ScheduleOptions<T>, "group">> {
+  /** The tenant of its jobs, if it has one. */
+  readonly group?: string;
   /** Name of the schedule. */
   readonly name: string;
   /** Its cron expression. */
@@ -206,6 +235,8 @@ export interface JobContext {
   readonly id: string;
   /** Key of the job, or an empty string. */
   readonly key: string;
+  /** Its `group`, if it has one. */
+  readonly group?: string;
   /** Number of this attempt, from 1. Those that were postponed, or whose worker was lost, do not count. */
   readonly attempt: number;
   /**
@@ -346,8 +377,9 @@ export interface QueueStats extends Readonly<Record<JobStatus, number>> {
  * @typeParam T Data of a job.
  * @typeParam R Result of a handler.
  * @typeParam S That result as it is stored.
+ * @typeParam I What `add` takes: the input of the schema.
  */
-export interface Jobs<T, R, S = R> {
+export interface Jobs<T, R, S = R, I = T> {
   /** Name of the queue. */
   readonly name: string;
   /** The counters of the objects behind the queue. */
@@ -364,7 +396,7 @@ export interface Jobs<T, R, S = R> {
    *
    * @throws {JobError} If the queue is full. While no server runs, a node with `callOnly` cannot know that.
    */
-  add(data: T, options?: AddOptions): Promise<string>;
+  add(data: I, options?: AddOptions): Promise<string>;
   /**
    * Adds the jobs of an async iterable, such as a cursor, in order and in constant memory. Resolves to their number.
    * If the source throws, or an item is invalid, all earlier ones are added first. A failure closes the source. Only
@@ -381,7 +413,7 @@ export interface Jobs<T, R, S = R> {
    * @throws {JobError} If the queue is full. Its `id` is that of the first job that was not added.
    */
   addMany(
-    jobs: AsyncIterable<JobInput<T>>,
+    jobs: AsyncIterable<JobInput<I>>,
     options?: Pick<AddOptions, "transaction">,
   ): Promise<number>;
   /**
@@ -399,7 +431,7 @@ export interface Jobs<T, R, S = R> {
    * @throws {JobError} If the queue is full.
    */
   addMany(
-    jobs: Iterable<JobInput<T>>,
+    jobs: Iterable<JobInput<I>>,
     options?: Pick<AddOptions, "transaction">,
   ): Promise<string[]>;
   /**
@@ -501,12 +533,15 @@ export interface Jobs<T, R, S = R> {
    *
    * @throws {JobError} If the queue is full.
    */
-  retry(id: string, changes?: JobUpdate<T>): Promise<boolean>;
+  retry(id: string, changes?: JobUpdate<I>): Promise<boolean>;
   /**
    * Retries all failed jobs, in the order in which they were added, and returns their number.
    *
    * It skips the jobs whose failure belongs to a workflow: see {@linkcode Job.handling}. `includeHandled` also retries
    * those whose parent has gone on. Use it for work that is still wanted then, such as a mail.
+   *
+   * The log names the jobs whose runs were removed or have expired, as another run may have done their work. They are
+   * retried if `includeOrphans` is true, which is the default unless the node has `defaults: "1.0"`.
    *
    * @example
    * ```ts ignore
@@ -518,7 +553,7 @@ export interface Jobs<T, R, S = R> {
    */
   retryAll(
     options?:
-      | { readonly includeHandled?: boolean }
+      | { readonly includeHandled?: boolean; readonly includeOrphans?: boolean }
       | NonNullable<unknown>
       | void,
   ): Promise<number>;
@@ -544,7 +579,7 @@ export interface Jobs<T, R, S = R> {
    *
    * @throws {JobError} If the queue is full.
    */
-  update(id: string, changes: JobUpdate<T>): Promise<boolean>;
+  update(id: string, changes: JobUpdate<I>): Promise<boolean>;
   /**
    * Deletes a job in any state, aborts it if it runs, and frees its id. Returns false if there is none.
    *
@@ -557,7 +592,8 @@ export interface Jobs<T, R, S = R> {
    */
   remove(id: string): Promise<boolean>;
   /**
-   * Deletes all jobs in a state, or those added or finished at least `olderThan` ms ago. Returns their number.
+   * Deletes all jobs in a state, and returns their number. `olderThan` selects those that were added or finished at
+   * least that many ms ago, and `group` those that were added with it.
    *
    * @example
    * ```ts ignore
@@ -566,7 +602,7 @@ export interface Jobs<T, R, S = R> {
    */
   removeAll(
     state: JobFilter,
-    options?: { readonly olderThan?: number },
+    options?: { readonly olderThan?: number; readonly group?: string },
   ): Promise<number>;
   /**
    * Stops starting jobs on all nodes until `resume`, even across restarts. Running ones finish.
@@ -608,13 +644,13 @@ export interface Jobs<T, R, S = R> {
   schedule(
     name: string,
     cron: string,
-    options: ScheduleOptions<T>,
+    options: ScheduleOptions<I>,
   ): Promise<void>;
   /** Adds a job without data at each time of a cron expression. A schedule of the same name is replaced. */
   schedule(
     name: string,
     cron: string,
-    ...options: undefined extends T ? [options?: Partial<ScheduleOptions<T>>]
+    ...options: undefined extends I ? [options?: Partial<ScheduleOptions<I>>]
       : [options: never]
   ): Promise<void>;
   /**

@@ -13,6 +13,7 @@ import {
   retryLogLevelOf,
 } from "../work/attempts/failure_log.ts";
 import {
+  checkJitter,
   checkRetryOptions,
   type RetryRules,
 } from "../work/attempts/retries.ts";
@@ -78,6 +79,7 @@ export const CONSUME_OPTIONS: OptionNames<ConsumeOptions> = {
   concurrency: true,
   attempts: true,
   backoff: true,
+  jitter: true,
   runTimeout: true,
   doneOnReturn: true,
 };
@@ -157,6 +159,7 @@ export function workerRulesOf(
   const { from = "start", concurrency = isBatched ? 1 : 10 } = options;
   const { batchSize = 100 } = isBatched ? options : { batchSize: 1 };
   checkRetryOptions(what, options);
+  checkJitter(what, options.jitter);
   checkChoice(`${what}doneOnReturn`, doneOnReturn, [true, false]);
   checkCount(`${what}concurrency`, concurrency, 1, MAX_AT_ONCE);
   checkCount(`${what}batchSize`, batchSize, 1, MAX_AT_ONCE);
@@ -167,6 +170,7 @@ export function workerRulesOf(
     batchSize,
     attempts,
     backoff,
+    jitter: options.jitter,
     runTimeout,
     doneOnReturn,
   };

@@ -217,6 +217,12 @@ export interface ConsumeOptions {
    */
   readonly backoff?: number;
   /**
+   * Fraction from 0 to 1 by which each backoff grows at most, at random.
+   *
+   * @default {0.5 if the node has `defaults: "1.0"`, otherwise 0}
+   */
+  readonly jitter?: number;
+  /**
    * Time after which an attempt fails and its signal aborts, in ms, or `Infinity`.
    *
    * @default {600_000, or 60_000 for batches}

@@ -16,8 +16,8 @@ const MAX_TICK_AGE = 60_000;
 
 /** A method that acts on many items. */
 export interface BulkCall {
-  /** A read refuses nothing. A deletion also refuses a bare number, function or past `Date`. */
-  readonly effect: "read" | "change" | "delete";
+  /** A read and a reversible change refuse nothing. A deletion also refuses a bare number, function or past `Date`. */
+  readonly effect: "read" | "reversible" | "change" | "delete";
   /** The options that it applies. */
   readonly options?: Readonly<Record<string, unknown>>;
   /** Numbers below this one may be the index of its required argument. */
@@ -47,7 +47,9 @@ export function checkBulk(
   const advice = known && `; it takes only { ${known} }`;
   let doubtful = "";
   const report = (given: string, isClear: boolean): void => {
-    if (isClear && effect !== "read") throw refusal(what, given + advice);
+    if (isClear && (effect === "change" || effect === "delete")) {
+      throw refusal(what, given + advice);
+    }
     doubtful ||= given;
   };
   const isFinal = effect === "delete";

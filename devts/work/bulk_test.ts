@@ -32,8 +32,6 @@ Deno.test("a bulk change refuses a filter that it cannot apply, and changes noth
     [queue, "retryAll", "failed", { olderThan: 5 }],
     [queue, "promoteAll", ["a"]],
     [queue, "promoteAll", { limit: 0 }],
-    [queue, "pause", { group: "a" }],
-    [queue, "resume", { key: "a" }],
     [consumer, "remove", 0],
     [consumer, "remove", { position: 3 }],
   ];

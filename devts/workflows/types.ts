@@ -42,6 +42,12 @@ export interface StepOptions {
 /** Options of a workflow. Pass the same ones on all nodes. */
 export interface WorkflowOptions extends StepOptions, ObjectsOptions {
   /**
+   * Fraction from 0 to 1 by which each backoff grows at most, at random.
+   *
+   * @default {0.5 if the node has `defaults: "1.0"`, otherwise 0}
+   */
+  readonly jitter?: number;
+  /**
    * Maximum number of steps of one run that execute at the same time.
    *
    * @default {10}

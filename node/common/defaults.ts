@@ -28,6 +28,12 @@ export interface OptionDefaults {
   readonly allowLabelErrors: boolean;
   /** An option of `gateway`. */
   readonly partialFind: boolean;
+  /** An option of queues, consumers and workflows. */
+  readonly jitter: number;
+  /** An option of a queue. */
+  readonly awaitCancelled: boolean;
+  /** An option of a queue's `retryAll`. */
+  readonly includeOrphans: boolean;
 }
 
 const ORIGINAL: OptionDefaults = {
@@ -41,6 +47,9 @@ const ORIGINAL: OptionDefaults = {
   heapReserve: 192 * 2 ** 20,
   allowLabelErrors: true,
   partialFind: false,
+  jitter: 0,
+  awaitCancelled: false,
+  includeOrphans: true,
 };
 
 const V1_0: OptionDefaults = {
@@ -54,6 +63,9 @@ const V1_0: OptionDefaults = {
   heapReserve: "auto",
   allowLabelErrors: false,
   partialFind: true,
+  jitter: 0.5,
+  awaitCancelled: true,
+  includeOrphans: false,
 };
 
 /**

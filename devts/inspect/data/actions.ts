@@ -11,8 +11,8 @@ import {
   ACTIONS,
   parametersOf,
   RESTART,
-  skippedNote,
 } from "../../admin/actions.ts";
+import { retryJobs } from "../../admin/queues.ts";
 import { numberOf, Refusal, type Source, TIMEOUT } from "./source.ts";
 import { openConsumer } from "./topics.ts";
 import { jsonDataOf } from "../../admin/typed_data.ts";
@@ -29,8 +29,8 @@ const PERFORM: Readonly<Record<ActionName, Perform>> = {
     "The job waits for a worker again.",
   async "jobs retry-all"({ inspector }, queue) {
     const ask = await inspector.queues.open(queue, BULK_TIMEOUT);
-    const skipped = skippedNote(await ask("stats", {}));
-    return `Retried jobs: ${await ask("retryAll", {})}.${skipped}`;
+    const { retried, skipped, note } = await retryJobs(ask, BULK_TIMEOUT);
+    return `Retried jobs: ${retried}.${skipped}${note && ` Warning: ${note}.`}`;
   },
   async "jobs remove"({ inspector }, queue, id) {
     const ask = await inspector.queues.open(queue, TIMEOUT);

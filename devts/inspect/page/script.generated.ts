@@ -372,18 +372,18 @@ h them need their own retry."}),o(T,{action:u?.paused?"jobs resume":"jobs pause"
 state||l}}):o(w,{children:[o(v,{id:"failed",title:"Newest failed jobs",children:o(O,{items:i,empty:"No job has failed.",
 columns:{job:({id:p})=>p,error:({error:p})=>o(A,{text:p})}})}),o(B,{})]})]})}function Tr({route:e}){return o("section",{
 id:"jobs",children:[o(Ae,{route:e,states:$r}),o(q,{route:e,of:V("ui.jobs",e),empty:\`There are no \${e.state} jobs.\`,columns:{
-job:({id:t})=>o("a",{class:"id",href:k("queues",e.name,t),children:t}),added:({added:t})=>o(E,{at:t}),run:({parent:t})=>t&&
-o("a",{href:k("workflows",t.workflow,t.id),children:t.id}),attempts:({attempts:t})=>t,data:({data:t})=>t&&o(G,{text:t}),
-result:({result:t})=>t&&o(G,{text:t}),error:({error:t})=>t&&o(A,{text:t}),handled:({handling:t})=>t==="handled"&&"by its\\
- run"}})]})}function On({route:e}){let t=V("ui.job",e,!0),n=t.data;return o(w,{children:[o(Q,{route:e,state:n?.cancelled?
-"cancelled":n?.state,children:[n?.state==="failed"&&o(Ue,{route:e,item:n}),n&&o(T,{action:"jobs remove",args:[e.name,e.id]})]}),
-o(X,{of:t}),n&&o(w,{children:[o(U,{facts:{"awaited by":n.parent&&o(Be,{...n.parent}),failure:n.handling==="handled"&&"ha\\
-ndled by the run",key:n.key&&o("a",{href:re(n.key),children:n.key}),group:n.group,attempts:n.attempts,priority:n.priority||
-"",added:o(E,{at:n.added}),due:n.state==="waiting"&&n.due>0&&o(E,{at:n.due}),started:n.started>0&&o(E,{at:n.started}),ended:n.
-ended>0&&o(E,{at:n.ended}),worker:n.node&&o(D,{id:n.node})}}),n.error&&o(v,{title:"Last error",children:o(A,{text:n.error})}),
-n.failures.length>(n.cancelled?0:1)&&o(v,{id:"failures",title:"Last failed attempts",children:o(O,{items:n.failures.toReversed(),
-columns:{attempt:([r])=>\`#\${r}\`,ended:([,r])=>o(E,{at:r}),error:([,,r])=>o(A,{text:r})}})}),o(He,{values:{Data:n.data,Progress:n.
-progress,Result:n.result}}),!n.parent&&o(me,{route:e})]})]})}function Rn({route:e}){let t=V("ui.matches",e),n=x().features.filter(({name:r})=>r.includes(e.filter));return o(w,{children:[
+job:({id:t})=>o("a",{class:"id",href:k("queues",e.name,t),children:t}),group:({group:t})=>t,added:({added:t})=>o(E,{at:t}),
+run:({parent:t})=>t&&o("a",{href:k("workflows",t.workflow,t.id),children:t.id}),attempts:({attempts:t})=>t,data:({data:t})=>t&&
+o(G,{text:t}),result:({result:t})=>t&&o(G,{text:t}),error:({error:t})=>t&&o(A,{text:t}),handled:({handling:t})=>t==="han\\
+dled"&&"by its run"}})]})}function On({route:e}){let t=V("ui.job",e,!0),n=t.data;return o(w,{children:[o(Q,{route:e,state:n?.
+cancelled?"cancelled":n?.state,children:[n?.state==="failed"&&o(Ue,{route:e,item:n}),n&&o(T,{action:"jobs remove",args:[
+e.name,e.id]})]}),o(X,{of:t}),n&&o(w,{children:[o(U,{facts:{"awaited by":n.parent&&o(Be,{...n.parent}),failure:n.handling===
+"handled"&&"handled by the run",key:n.key&&o("a",{href:re(n.key),children:n.key}),group:n.group,attempts:n.attempts,priority:n.
+priority||"",added:o(E,{at:n.added}),due:n.state==="waiting"&&n.due>0&&o(E,{at:n.due}),started:n.started>0&&o(E,{at:n.started}),
+ended:n.ended>0&&o(E,{at:n.ended}),worker:n.node&&o(D,{id:n.node})}}),n.error&&o(v,{title:"Last error",children:o(A,{text:n.
+error})}),n.failures.length>(n.cancelled?0:1)&&o(v,{id:"failures",title:"Last failed attempts",children:o(O,{items:n.failures.
+toReversed(),columns:{attempt:([r])=>\`#\${r}\`,ended:([,r])=>o(E,{at:r}),error:([,,r])=>o(A,{text:r})}})}),o(He,{values:{Data:n.
+data,Progress:n.progress,Result:n.result}}),!n.parent&&o(me,{route:e})]})]})}function Rn({route:e}){let t=V("ui.matches",e),n=x().features.filter(({name:r})=>r.includes(e.filter));return o(w,{children:[
 o("h1",{children:["Results for \\u201C",e.filter,"\\u201D"]}),n.length>0&&o(v,{title:"Features",children:o("span",{class:"\\
 labels",children:n.map(({name:r,href:s})=>o("a",{href:s,children:r},r))})}),o("section",{id:"matches",children:o(q,{route:e,
 of:t,columns:pt,empty:"No object, run or job was found. Enter a whole key or id, the value of a label, or name=value."})})]})}var $n={position:({position:e})=>\`#\${e}\`,time:({time:e})=>o(E,{at:e}),key:({key:e})=>e&&o("a",{href:re(e),children:e}),data:({

@@ -2,13 +2,13 @@
 import type { Scope } from "@devts/node";
 import { commitOfCaller } from "@devts/node/objects/internal";
 import {
+  internalsOf,
   optionsError,
   quoted,
   reasonOf,
   warnOfUnknown,
 } from "@devts/node/internal";
 import { ObjectError, TimeoutError } from "@devts/node/objects";
-import { checkCron, normalize } from "../cron.ts";
 import { JobError, QUEUE_FULL, WAITS_FOR_ROOM } from "../errors.ts";
 import {
   type BulkCursor,
@@ -31,12 +31,13 @@ import {
   LIST_OPTIONS,
   refuseTransaction,
   RETRY_ALL_OPTIONS,
-  SCHEDULE_OPTIONS,
   UPDATE_FIELDS,
+  WAITING,
 } from "../options.ts";
 import { decode, type Payloads } from "../../work/attempts/payloads.ts";
 import { checkBulk } from "../../work/bulk.ts";
 import { jobOf } from "../job_of.ts";
+import { Orphans } from "./orphans.ts";
 import type { QueueClient } from "./queue_client.ts";
 import type { WithMoved } from "../../work/outbox/count.ts";
 import type { Front } from "../../work/outbox/receipt.ts";
@@ -57,9 +58,7 @@ import type {
 /** Number of jobs in the first page of a list, whose reader often wants only a few, and in further ones. */
 const FIRST_PAGE = 50;
 const PAGE = 200;
-/** Maximum length of a cron expression, in characters. */
-const MAX_CRON = 1_000;
-const REMOVE_ALL_OPTIONS = { olderThan: true };
+const REMOVE_ALL_OPTIONS = { olderThan: true, group: true };
 
 /** See `Jobs` for the meaning of the methods. Their `others` are arguments that they do not take. */
 export class QueueControl<T, R> {
@@ -105,12 +104,14 @@ export class QueueControl<T, R> {
     const what = `Cannot list the jobs of "${this.name}": `;
     refuseTransaction(what, options);
     warnOfUnknown(this.#scope.logger, options, LIST_OPTIONS);
-    const { newestFirst = false, offset = 0, limit = Infinity } = options;
+    const { newestFirst = false, offset = 0, limit = Infinity, group } =
+      options;
     try {
       checkChoice(`${what}the state`, filter, FILTERS);
       checkChoice(`${what}newestFirst`, newestFirst, [true, false]);
       checkCount(`${what}offset`, offset, 0);
       if (limit !== Infinity) checkCount(`${what}limit`, limit, 0);
+      if (group !== undefined) checkText(`${what}group`, group, 1);
     } catch (error) {
       throw optionsError(
         error,
@@ -119,14 +120,31 @@ export class QueueControl<T, R> {
         LIST_OPTIONS,
       );
     }
-    return this.#list({
+    const query = {
       filter,
       newestFirst,
       after: null,
       offset,
       limit,
       isStepwise: true,
-    });
+    };
+    return group && limit > 0
+      ? this.#listGroup(query, group)
+      : this.#list(query);
+  }
+
+  /** No index has the jobs of a group, so this reads all. */
+  async *#listGroup(query: PageQuery, group: string): AsyncIterable<Job<T, R>> {
+    let { offset, limit } = query;
+    for await (
+      const page of this.#pages({ ...query, offset: 0, limit: Infinity })
+    ) {
+      for (const found of page) {
+        if (found.job.group !== group || offset-- > 0) continue;
+        yield jobOf<T, R>(this.#payloads, found);
+        if (--limit === 0) return;
+      }
+    }
   }
 
   async *#list(all: PageQuery): AsyncIterable<Job<T, R>> {
@@ -271,7 +289,7 @@ export class QueueControl<T, R> {
       const { delay, priority } = given;
       const data = given.data === undefined
         ? undefined
-        : this.#payloads.encode(given.data, `${what}its data`);
+        : this.#client.inputs.data(what, given.data);
       try {
         return await this.#client.gate.pass(() =>
           this.#afterOutbox(async (isBlocked) => {
@@ -290,23 +308,57 @@ export class QueueControl<T, R> {
   }
 
   retryAll(...options: unknown[]): Promise<number> {
+    return this.retryReporting(options, () => {});
+  }
+
+  /** Implements `retryAll`. `report` gets its warning too, for an operator. */
+  retryReporting(
+    options: readonly unknown[],
+    report: (note: string) => void,
+  ): Promise<number> {
     const what = `Cannot retry the failed jobs of "${this.name}": `;
     return this.#run(what, options, async () => {
       checkBulk(this.#scope, what, options, {
         effect: "change",
         options: RETRY_ALL_OPTIONS,
       });
-      const { includeHandled = false } = looseOptions(
+      const { defaults } = internalsOf(this.#scope).node;
+      const {
+        includeHandled = false,
+        includeOrphans = defaults.includeOrphans,
+      } = looseOptions(
         this.#scope.logger,
         options[0],
         RETRY_ALL_OPTIONS,
       );
       checkChoice(`${what}includeHandled`, includeHandled, [true, false]);
-      const method = includeHandled ? "retryWithHandled" : "retrySome";
-      return await this.#changeAll(
-        what,
-        (cursor) => this.#client.queue[method](cursor),
-      );
+      checkChoice(`${what}includeOrphans`, includeOrphans, [true, false]);
+      const choice = {
+        includeHandled: includeHandled === true,
+        includeOrphans: includeOrphans === true,
+      };
+      const { queue } = this.#client;
+      const isPlain = includeOrphans && !includeHandled;
+      if (!isPlain) {
+        this.#client.checkNewOwner(
+          what +
+            (includeHandled ? "includeHandled" : "`includeOrphans: false`"),
+        );
+      }
+      const orphans = new Orphans();
+      try {
+        return await this.#changeAll(what, async (cursor) => {
+          const step = isPlain
+            ? await queue.retrySome(cursor)
+            : await queue.retryChosen(cursor, choice);
+          orphans.add(step.orphans ?? []);
+          return step;
+        });
+      } finally {
+        const note = orphans.describe(choice.includeOrphans);
+        if (note) this.#scope.logger.warn(note);
+        report(note);
+      }
     });
   }
 
@@ -353,12 +405,12 @@ export class QueueControl<T, R> {
 
   removeAll(
     filter: JobFilter,
-    options: { readonly olderThan?: number } = {},
+    options: { readonly olderThan?: number; readonly group?: string } = {},
     ...others: unknown[]
   ): Promise<number> {
     const what = `Cannot remove the jobs of "${this.name}": `;
     return this.#run(what, [options], async () => {
-      const { olderThan = 0 } = options;
+      const { olderThan = 0, group } = options;
       // A misspelled option would remove more than was meant.
       for (const name of Object.keys(options)) {
         checkChoice(`${what}an option`, name, Object.keys(REMOVE_ALL_OPTIONS));
@@ -370,19 +422,29 @@ export class QueueControl<T, R> {
       });
       checkChoice(`${what}the state`, filter, FILTERS);
       checkNumber(`${what}olderThan`, olderThan, 0, Infinity, " of ms");
+      // A variable without a value must not select all tenants.
+      if (Object.hasOwn(options, "group")) checkText(`${what}group`, group, 1);
+      if (group) this.#client.checkNewOwner(`${what}group`);
+      const { queue } = this.#client;
       let total = 0;
       let after: number | null = null;
       for (let hasMore = true; hasMore; await this.#nextTurn()) {
         hasMore = await this.#afterOutbox(async (isBlocked) => {
-          const step = await this.#client.queue.removeSome(
-            filter,
-            olderThan,
-            after,
-          );
+          const step = group === undefined
+            ? await queue.removeSome(filter, olderThan, after)
+            : await queue.removeOfGroup(filter, olderThan, after, group);
           total += step.count;
           after = step.after;
           // The step may have made room for jobs of the outbox.
-          return step.hasMore || isBlocked && step.count > 0;
+          if (step.hasMore || isBlocked && step.count > 0) return true;
+          const isMissed = isBlocked && group && WAITING.includes(filter) &&
+            await this.#outbox?.hasGroup(group);
+          if (!isMissed) return false;
+          throw new JobError(
+            this.name,
+            `${what}after ${total} of them, others of the group wait in the outbox, as ${await this
+              .#client.whyFull()}`,
+          );
         });
       }
       return total;
@@ -404,7 +466,7 @@ export class QueueControl<T, R> {
   ): Promise<void> {
     const send = (): Promise<void> => this.#client.queue.setPaused(isPaused);
     return this.#run(what, others, () => {
-      checkBulk(this.#scope, what, others, { effect: "change" });
+      checkBulk(this.#scope, what, others, { effect: "reversible" });
       // Committed jobs may replace or outrank those that start now.
       return isPaused ? send() : this.#afterOutbox(send);
     });
@@ -418,9 +480,18 @@ export class QueueControl<T, R> {
   ): Promise<void> {
     const what = `Cannot schedule ${quoted(name)} in "${this.name}": `;
     return this.#run(what, [options, ...others], async () => {
-      warnOfUnknown(this.#scope.logger, options, SCHEDULE_OPTIONS);
-      const schedule = this.#scheduleOf(what, name, cron, options);
-      const stored = this.#storeSchedule(what, name, schedule);
+      const schedule = this.#client.inputs.schedule(name, cron, options);
+      if (this.#client.schedules.declared?.has(name)) {
+        return void this.#scope.logger.warn(
+          `${what}the option \`schedules\` declares that name, so remove this call`,
+        );
+      }
+      const isAtStart = this.#client.schedules.add(name, schedule);
+      if (schedule.group) this.#client.checkGroupSchedule();
+      const stored = this.#storeSchedule(what, name, {
+        ...schedule,
+        isAtStart,
+      });
       const isLeft = await Promise.race([stored, this.#client.awaitsDeploy()]);
       if (!isLeft) return await stored;
       // The deploy may wait for this server, whose start waits for this call.
@@ -452,40 +523,6 @@ export class QueueControl<T, R> {
     }
   }
 
-  #scheduleOf(
-    what: string,
-    name: string,
-    source: string,
-    options: Partial<ScheduleOptions<T>>,
-  ): Schedule {
-    const { missed = "once", overlap = "allow" } = options;
-    // An empty variable must not mean the time zone of the machine.
-    const timeZone = options.timeZone || "UTC";
-    checkText(`${what}its name`, name, 1);
-    if (typeof source !== "string" || source.length > MAX_CRON) {
-      throw new TypeError(
-        `${what}its cron expression must be a string such as "30 2 * * *", not ${
-          quoted(source)
-        }`,
-      );
-    }
-    checkText(`${what}its timeZone`, timeZone, 1);
-    checkChoice(`${what}missed`, missed, ["once", "skip"]);
-    checkChoice(`${what}overlap`, overlap, ["allow", "skip"]);
-    checkCron(source, timeZone, this.#scope.wallClock());
-    const cron = normalize(source);
-    const data = this.#payloads.encode(options.data, `${what}its data`);
-    return {
-      cron,
-      source: cron === source ? undefined : source,
-      timeZone,
-      data,
-      missed,
-      overlap,
-      isAtStart: this.#client.declared.add(name),
-    };
-  }
-
   schedules(...others: unknown[]): Promise<JobSchedule<T>[]> {
     const what = `Cannot list the schedules of "${this.name}": `;
     return this.#run(what, others, async () => {
@@ -506,6 +543,7 @@ export class QueueControl<T, R> {
             overlap,
             data,
             next,
+            ...row.group && { group: row.group },
           });
         }
       }
@@ -514,11 +552,16 @@ export class QueueControl<T, R> {
 
   unschedule(name: string, ...others: unknown[]): Promise<void> {
     const what = `Cannot unschedule ${quoted(name)} in "${this.name}": `;
-    return this.#run(
-      what,
-      others,
-      async () => void await this.#client.queue.schedule(name, null),
-    );
+    return this.#run(what, others, async () => {
+      const { declared, atStart } = this.#client.schedules;
+      if (declared?.has(name)) {
+        throw new TypeError(
+          `${what}remove it from the option \`schedules\`, and deploy`,
+        );
+      }
+      atStart.delete(name);
+      await this.#client.queue.schedule(name, null);
+    });
   }
 
   /** On the owner, calls return without I/O, and would starve its timers and connections. */

@@ -1,12 +1,14 @@
 /** Calls the owner of a queue, and follows its state. */
 import type { Scope } from "@devts/node";
+import { internalsOf, isAtLeast, quoted, warnOnce } from "@devts/node/internal";
 import type { Remote } from "@devts/node/objects";
 import type { InternalObjects } from "@devts/node/objects/internal";
 import { CallGate } from "./call_gate.ts";
-import { DeclaredSchedules } from "../declared_schedules.ts";
-import { QUEUE_FULL } from "../errors.ts";
+import type { Inputs } from "./inputs.ts";
+import type { LocalSchedules } from "../local_schedules.ts";
+import { JobError, QUEUE_FULL } from "../errors.ts";
 import type { QueueState } from "../messages.ts";
-import type { QueueRules } from "../options.ts";
+import { hasRate, type QueueRules } from "../options.ts";
 import type { Queue } from "../owner/queue.ts";
 import { QUEUE_KEY } from "../rows.ts";
 import { describeDifferences } from "../shared_options.ts";
@@ -14,35 +16,40 @@ import { describeDifferences } from "../shared_options.ts";
 /** The connection of this node to the owner of its queue. */
 export class QueueClient {
   readonly queue: Remote<Queue>;
+  readonly inputs: Inputs;
   readonly gate: CallGate;
-  readonly declared: DeclaredSchedules;
+  readonly schedules: LocalSchedules;
   /** `true` if the queue was paused when this node last heard of it. */
   isPaused = false;
-  readonly #scope: Pick<Scope, "logger" | "name">;
+  readonly #scope: Scope;
   readonly #queues: InternalObjects<Queue>;
   readonly #rules: QueueRules;
-  #isWatching = false;
+  /** The node of the owner; `null` until the watch has started. */
+  #owner: string | null = null;
+  #hasGroupSchedule = false;
   /** The last warning about the options of the owner; `null` if there was no cause. */
   #warned: string | null = null;
   #whyFull: Promise<string> | null = null;
 
   constructor(
-    scope: Pick<Scope, "logger" | "name" | "wallClock">,
+    scope: Scope,
     queues: InternalObjects<Queue>,
     rules: QueueRules,
+    inputs: Inputs,
+    schedules: LocalSchedules,
   ) {
     this.#scope = scope;
     this.#queues = queues;
     this.#rules = rules;
     this.queue = queues.get(QUEUE_KEY);
     this.gate = new CallGate(scope.name);
-    this.declared = new DeclaredSchedules(scope);
+    this.inputs = inputs;
+    this.schedules = schedules;
   }
 
   /** `true` if workers must wait for the watch. Its start drops pushed jobs, which a rate has counted by then. */
   get isHeld(): boolean {
-    const { rate, ratePerKey } = this.#rules;
-    return !this.#isWatching && (rate ?? ratePerKey) !== null;
+    return this.#owner === null && hasRate(this.#rules);
   }
 
   /** Resolves to true if the queue cannot begin before a deploy has reached other servers. */
@@ -63,11 +70,42 @@ export class QueueClient {
 
   /** Notes what an owner has sent at the start of a watch, and warns if it does not enforce the options of this node. */
   follow({ isPaused, options }: QueueState): void {
-    this.#isWatching = true;
+    this.#owner = options.node;
+    if (this.#hasGroupSchedule) this.checkGroupSchedule();
     this.isPaused = isPaused;
     const warning = describeDifferences(this.#rules, options);
     if (warning && warning !== this.#warned) this.#scope.logger.warn(warning);
     this.#warned = warning;
+  }
+
+  /** Delete in 0.9.0. */
+  get #hasOldOwner(): boolean {
+    const release = internalsOf(this.#scope).node.releaseOf(this.#owner ?? "");
+    return release !== null && !isAtLeast(release, "0.8.0");
+  }
+
+  /** Refuses a call that would only wait for an owner with its method. `what` starts the message. Delete in 0.9.0. */
+  checkNewOwner(what: string): void {
+    if (!this.#hasOldOwner) return;
+    throw new JobError(
+      this.#scope.name,
+      `${what} needs devts 0.8.0 on the owner of the queue, the node ${
+        quoted(this.#owner)
+      }: finish the upgrade first`,
+    );
+  }
+
+  /** Warns, now and after each failover, if the owner ignores the group of a schedule. Delete in 0.9.0. */
+  checkGroupSchedule(): void {
+    this.#hasGroupSchedule = true;
+    if (!this.#hasOldOwner) return;
+    warnOnce(
+      this.#scope,
+      "old owner",
+      `the jobs of a schedule have no \`group\` until the owner of this queue, the node ${
+        quoted(this.#owner)
+      }, runs devts 0.8.0`,
+    );
   }
 
   /** Says why the queue has refused a job, and what to do. Refusals of the same time share one call. */

@@ -5,13 +5,14 @@
 import type { KeyStore } from "@devts/node/objects/internal";
 import type { Held } from "../messages.ts";
 import { ABORTED, type AbortedRow } from "../rows.ts";
+import type { GroupLimits } from "./group_limits.ts";
 import type { Keys } from "./keys.ts";
 import type { Assignment } from "./worker_table.ts";
 
 /** Longest time for which an attempt keeps its slot, in ms. To cancel a job is also the way out if it hangs. */
 const GRACE = 5_000;
 
-interface Aborted extends Pick<Assignment, "worker" | "key"> {
+interface Aborted extends Pick<Assignment, "worker" | "key" | "group"> {
   readonly id: string;
   /** Distinguishes its job from a later one with the same id. */
   readonly added: number;
@@ -23,13 +24,20 @@ interface Aborted extends Pick<Assignment, "worker" | "key"> {
 export class AbortedAttempts {
   readonly #store: KeyStore;
   readonly #keys: Keys;
+  readonly #groups: GroupLimits;
   readonly #now: () => number;
   /** The oldest is first. */
   readonly #all = new Set<Aborted>();
 
-  constructor(store: KeyStore, keys: Keys, now: () => number) {
+  constructor(
+    store: KeyStore,
+    keys: Keys,
+    groups: GroupLimits,
+    now: () => number,
+  ) {
     this.#store = store;
     this.#keys = keys;
+    this.#groups = groups;
     this.#now = now;
   }
 
@@ -38,9 +46,10 @@ export class AbortedAttempts {
   }
 
   /** Keeps the slot and the key of an attempt, before its job gives them up. */
-  add(id: string, added: number, { worker, key }: Assignment): void {
-    this.#store.set(rowOf(id, added), [worker, key] satisfies AbortedRow);
-    this.#hold(id, added, [worker, key]);
+  add(id: string, added: number, { worker, key, group }: Assignment): void {
+    const row: AbortedRow = [worker, key, group];
+    this.#store.set(rowOf(id, added), row);
+    this.#hold(id, added, row);
   }
 
   /** Continues with a stored attempt. `name` is that of its row, without the prefix. */
@@ -51,8 +60,13 @@ export class AbortedAttempts {
     }
   }
 
-  #hold(id: string, added: number, [worker, key]: AbortedRow): void {
-    this.#all.add({ id, added, worker, key, end: this.#now() + GRACE });
+  #hold(
+    id: string,
+    added: number,
+    [worker, key, group = ""]: AbortedRow,
+  ): void {
+    this.#all.add({ id, added, worker, key, group, end: this.#now() + GRACE });
+    this.#groups.countRunning(group, 1);
     if (key === "") return;
     this.#keys.countRunning(key, 1);
     this.#keys.stray(key);
@@ -94,6 +108,7 @@ export class AbortedAttempts {
   #delete(one: Aborted): void {
     this.#all.delete(one);
     this.#store.delete(rowOf(one.id, one.added));
+    this.#groups.countRunning(one.group, -1);
     if (one.key !== "") this.#keys.countRunning(one.key, -1);
   }
 }

@@ -43,6 +43,8 @@ export interface DispatcherContext {
 interface QueueObject {
   readonly store: KeyStore;
   emit(event: QueueEvent): void;
+  /** Returns true if a further failure would find no room for the job of `onFailed`. */
+  isCongested(): boolean;
 }
 
 /** A worker with room for jobs. */
@@ -229,7 +231,7 @@ export class Dispatcher {
 
   /** Returns the number of jobs that may start. */
   #allowance(now: number): number {
-    if (this.#isPaused) return 0;
+    if (this.#isPaused || this.#queue.isCongested()) return 0;
     return Math.min(this.#freeSlots, this.#rate?.room(now) ?? Infinity);
   }
 
@@ -262,7 +264,8 @@ export class Dispatcher {
         this.#jobs.assign(entry, worker, now);
         if (!packed) entry.row = job;
         this.#jobs.keys.countStart(entry.key, now);
-        tasks.push(taskOf(entry.id, job, data));
+        this.#jobs.groups.countStart(entry, now);
+        tasks.push(taskOf(entry.id, job, data, this.#context.rules));
       }
     };
     fill();
@@ -271,10 +274,16 @@ export class Dispatcher {
   }
 }
 
-function taskOf(id: string, job: JobRow, data: Uint8Array): Task {
+function taskOf(
+  id: string,
+  job: JobRow,
+  data: Uint8Array,
+  { fair }: QueueRules,
+): Task {
   return {
     id,
     key: job.key,
+    group: fair ? job.group ?? "" : job.group,
     attempt: job.attempts + 1,
     data,
     added: job.added,

@@ -36,7 +36,7 @@ export class Entry {
   readonly isSuspect: boolean;
   /** `true` if it has failed, and its parent has handled that. */
   readonly isHandled: boolean;
-  /** Its group, or else its key. */
+  /** Its group, or "". */
   readonly group: string;
   /** The tenant in whose turns an open job starts; `null` without `fair`, and until a rebuild has reached the job. */
   tenant: string | null = null;
@@ -73,7 +73,7 @@ export class Entry {
     // 0.5.0 stores no start at a loss, so such a job would not keep its place in its key.
     this.isSuspect = job.losses >= SUSPECT && job.started !== undefined;
     this.isHandled = handlingOf(job) === "handled";
-    this.group = job.group || job.key;
+    this.group = job.group ?? "";
     this.status = place === "blocked" ? "ready" : place;
     this.place = this.storedPlace = place;
   }

@@ -133,7 +133,7 @@ export class Keys {
   tenantOf({ key: name, group }: Entry, isCold: boolean): string {
     if (name === "") return group;
     const key = this.get(name);
-    if (!isCold && key.tenanted++ === 0) key.tenant = group;
+    if (!isCold && key.tenanted++ === 0) key.tenant = group || name;
     this.touch(key);
     return key.tenant;
   }

@@ -1,8 +1,10 @@
 /** How many jobs a queue holds. That depends on whether all of them must fit into memory. */
+import { quoted } from "@devts/node/internal";
 import type { ColdRows } from "@devts/node/objects/internal";
 import { QUEUE_FULL } from "../errors.ts";
 import type { QueueRules } from "../options.ts";
-import type { Finished } from "./entry.ts";
+import type { Entry, Finished } from "./entry.ts";
+import type { GroupLimits } from "./group_limits.ts";
 import type { Keys } from "./keys.ts";
 
 /** The default of `maxJobs` for a queue that must fit into memory. */
@@ -36,7 +38,7 @@ export class Limits {
   /** Maximum numbers of jobs. */
   readonly #inMemory: number;
   readonly #inStorage: number;
-  #hasWarned = false;
+  readonly #warned = new Set<string>();
 
   constructor(cold: Storage | null, context: LimitsContext) {
     this.#cold = cold;
@@ -63,11 +65,36 @@ export class Limits {
     const max = Math.max(IN_MEMORY, this.#inMemory);
     if (keys.wakes.length <= max || this.#keepsColdRows) return;
     keys.limitRates(max);
-    if (this.#hasWarned) return;
-    this.#hasWarned = true;
-    this.#context.warn(
+    this.#warnOnce(
+      "keys",
       `ratePerKey forgets the oldest of more than ${max} keys, which may then exceed their rate: shorten the window, or raise maxJobs`,
     );
+  }
+
+  /** Does the same for `ratePerGroup`, whose groups are always in memory. */
+  limitGroupRates(groups: GroupLimits): void {
+    if (groups.wakes.length <= IN_MEMORY) return;
+    groups.limitRates(IN_MEMORY);
+    this.#warnOnce(
+      "groups",
+      `ratePerGroup forgets the oldest of more than ${IN_MEMORY} groups, which may then exceed their rate: shorten the window, or use several queues`,
+    );
+  }
+
+  /** Warns if a job, whose attempts count for `group`, also waits for the limits of another one. */
+  checkTenant({ key, tenant }: Entry, group: string): void {
+    if (group === "" || group === tenant) return;
+    this.#warnOnce(
+      "shared key",
+      `the groups ${quoted(tenant)} and ${quoted(group)} share the key ${
+        quoted(key)
+      }, so each can wait for the limits of the other: put the group into the key`,
+    );
+  }
+
+  #warnOnce(subject: string, message: string): void {
+    if (!this.#warned.has(subject)) this.#context.warn(message);
+    this.#warned.add(subject);
   }
 
   /** Says why the queue takes no further job, and what to do. */

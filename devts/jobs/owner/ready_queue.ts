@@ -3,6 +3,7 @@
  * their key. With `fair`, that order holds within each tenant.
  */
 import type { Entry } from "./entry.ts";
+import type { GroupLimits } from "./group_limits.ts";
 import type { Keys } from "./keys.ts";
 import { BY_DUE, BY_TURN, Order } from "./order.ts";
 import { JOB_WEIGHT } from "./sizes.ts";
@@ -17,13 +18,15 @@ export class ReadyQueue {
   /** Weight of the suspects that `peek` has last passed, if only cold jobs follow them; otherwise 0. */
   passedInVain = 0;
   readonly #keys: Keys;
+  readonly #groups: GroupLimits;
   readonly #moved: (entry: Entry) => void;
   /** The suspects that `peek` has passed; `null` outside of `withoutSuspects`. */
   #passed: Entry[] | null = null;
 
   /** `moved` is called with each job that gets another place. */
-  constructor(keys: Keys, moved: (entry: Entry) => void) {
+  constructor(keys: Keys, groups: GroupLimits, moved: (entry: Entry) => void) {
     this.#keys = keys;
+    this.#groups = groups;
     this.#moved = moved;
   }
 
@@ -74,6 +77,8 @@ export class ReadyQueue {
   /** Notes that a job no longer waits. */
   remove(entry: Entry): void {
     this.orderOf(entry).forget();
+    // The next job of its tenant may have another group.
+    this.tenants?.release(entry.tenant ?? "");
     if (entry.key !== "") this.#keys.leaveReady(entry);
   }
 
@@ -96,6 +101,10 @@ export class ReadyQueue {
         turns.shift();
         keys.block(next);
         this.#moved(next);
+      } else if (this.#groups.holds(next)) {
+        // No job can pass it until the index of tenants is rebuilt.
+        if (!this.tenants) return undefined;
+        this.tenants.hold(next.tenant ?? "");
       } else if (next.isSuspect && this.#passed) {
         turns.shift();
         this.#passed.push(next);

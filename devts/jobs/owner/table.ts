@@ -11,6 +11,7 @@ import {
   type JobBytes,
   type Pack,
 } from "./entry.ts";
+import { GroupLimits } from "./group_limits.ts";
 import { JobList } from "./job_list.ts";
 import { Keys, type KeysContext } from "./keys.ts";
 import { Limits } from "./limits.ts";
@@ -51,6 +52,7 @@ export class JobTable {
   readonly loaded = new Map<string, Entry>();
   readonly packs: Packs;
   readonly keys: Keys;
+  readonly groups: GroupLimits;
   readonly ready: ReadyQueue;
   readonly workers: Workers;
   readonly aborted: AbortedAttempts;
@@ -108,12 +110,24 @@ export class JobTable {
       hasOutdatedTenants: () => this.#tenanted === OUTDATED,
       unblock: (entry) => this.ready.addTurn(entry),
     }, context);
+    this.groups = new GroupLimits(
+      store,
+      (tenant) => this.ready.tenants?.release(tenant),
+      context,
+    );
+    for (const name of rows.groupRates) this.groups.restoreRate(name);
     this.ready = new ReadyQueue(
       this.keys,
+      this.groups,
       (entry) => this.indexes?.change(entry),
     );
     this.workers = new Workers(context.now, context.rules.lease);
-    this.aborted = new AbortedAttempts(store, this.keys, context.now);
+    this.aborted = new AbortedAttempts(
+      store,
+      this.keys,
+      this.groups,
+      context.now,
+    );
     this.limits = new Limits(store.cold, context);
     if (indexes) this.#restorePart(rows, indexes);
     if (this.#tenanted === COMPLETE) this.#share();
@@ -176,8 +190,10 @@ export class JobTable {
     );
   }
 
-  /** Returns true if `perKey` lets a job start. */
-  hasSlot({ key, isRetry }: Entry): boolean {
+  /** Returns true if `perKey` and `perGroup` let a job start. */
+  hasSlot(entry: Entry): boolean {
+    const { key, isRetry } = entry;
+    if (!this.groups.hasSlot(entry)) return false;
     return key === "" || this.keys.hasSlot(this.keys.get(key), isRetry);
   }
 
@@ -247,7 +263,7 @@ export class JobTable {
       : this.#write(id, job);
     this.#leave(id);
     const attempt = this.workers.of(id);
-    if (attempt) this.#noteKey(id, attempt, job.key);
+    if (attempt) this.#noteReplaced(entry, attempt);
     if (attempt) entry.status = "running";
     // Otherwise it would wait behind all cold jobs that are due, and later jobs of its key would overtake it.
     else if (entry.status === "delayed" && this.#isDue(entry)) {
@@ -309,12 +325,19 @@ export class JobTable {
     this.entries.delete(id);
   }
 
-  /** Gives a waiting job to a worker. The attempt counts for `key`. */
-  assign(entry: Entry, worker: string, started: number, key = entry.key): void {
+  /** Gives a waiting job to a worker. The attempt counts for `key` and `group`. */
+  assign(
+    entry: Entry,
+    worker: string,
+    started: number,
+    key = entry.key,
+    group = this.groups.of(entry),
+  ): void {
     this.#setStatus(entry, "running");
     this.ready.remove(entry);
     this.ready.tenants?.served(entry.tenant ?? "");
-    this.workers.add(worker, entry.id, key, started);
+    this.workers.add(worker, entry.id, key, group, started);
+    this.groups.countRunning(group, 1);
     if (key !== "") this.keys.countRunning(key, 1);
     if (entry.place !== "blocked") return;
     // The row of its key no longer counts it.
@@ -322,7 +345,7 @@ export class JobTable {
     this.indexes?.change(entry);
   }
 
-  /** Makes the delayed jobs ready that are due at a time, and reviews the keys whose time has come. */
+  /** Makes the delayed jobs ready that are due at a time, and reviews the keys and groups whose time has come. */
   advance(now: number): void {
     const { ready, keys } = this;
     if (now > this.#time) this.#time = now;
@@ -332,7 +355,9 @@ export class JobTable {
       ready.add(due);
     }
     keys.advance(now);
+    this.groups.advance(now);
     this.limits.limitRates(keys);
+    this.limits.limitGroupRates(this.groups);
   }
 
   /** Returns the finished job that expires next; `undefined` if there is none, or if a cold one may come first. */
@@ -453,31 +478,38 @@ export class JobTable {
       if (!entry || !isWaiting(entry)) continue;
       const next = row[at + 1];
       const started = typeof next === "number" ? next : 0;
-      const key = this.#replacedKey(entry.id, started);
-      this.assign(entry, worker, started, key);
+      const [, key, group] = this.#replaced(entry.id, started) ?? [];
+      this.assign(entry, worker, started, key, group);
       if (key) this.keys.stray(key);
     }
     if (typeof row[0] === "number") this.workers.restoreLease(worker, row[0]);
   }
 
-  /** Returns the stored key of an attempt whose job was replaced. Deletes the row of an earlier attempt. */
-  #replacedKey(id: string, started: number): string | undefined {
-    const [start, key] = this.#store.get<ReplacedRow>(REPLACED + id) ?? [];
-    if (start === started) return key;
+  /** Returns the row of an attempt whose job was replaced. Deletes the row of an earlier attempt. */
+  #replaced(id: string, started: number): ReplacedRow | undefined {
+    const row = this.#store.get<ReplacedRow>(REPLACED + id);
+    if (row?.[0] === started) return row;
     this.#store.delete(REPLACED + id);
   }
 
-  /** Stores the key of an attempt if its job was replaced by one with another key. */
-  #noteKey(id: string, { started, key }: Assignment, ofJob: string): void {
-    if (key === ofJob) return void this.#store.delete(REPLACED + id);
-    this.#store.set(REPLACED + id, [started, key] satisfies ReplacedRow);
+  /** Stores the key and the group of an attempt if its job was replaced by one with others. */
+  #noteReplaced(entry: Entry, attempt: Assignment): void {
+    const { started, key, group } = attempt;
+    const name = REPLACED + entry.id;
+    if (!this.#differs(entry, attempt)) return void this.#store.delete(name);
+    this.#store.set(name, [started, key, group] satisfies ReplacedRow);
     if (key !== "") this.keys.stray(key);
   }
 
-  /** Reviews all keys, as their wakes are now too late. */
+  #differs(entry: Entry | undefined, { key, group }: Assignment): boolean {
+    return key !== entry?.key || group !== this.groups.of(entry);
+  }
+
+  /** Reviews all keys and groups, as their wakes are now too late. */
   #stepBack(now: number): void {
     this.#time = now;
     this.keys.touchAll();
+    this.groups.reviewAll(now);
     this.indexes?.reviewAfter(KEY);
   }
 
@@ -495,10 +527,14 @@ export class JobTable {
   }
 
   #unassign(id: string): void {
-    const key = this.workers.delete(id)?.key;
-    if (key === undefined) return;
+    const attempt = this.workers.delete(id);
+    if (!attempt) return;
+    const { key, group } = attempt;
+    this.groups.countRunning(group, -1);
     if (key !== "") this.keys.countRunning(key, -1);
-    if (key !== this.entries.get(id)?.key) this.#store.delete(REPLACED + id);
+    if (this.#differs(this.entries.get(id), attempt)) {
+      this.#store.delete(REPLACED + id);
+    }
   }
 
   /** Adds a job that is new, or has changed. */
@@ -533,6 +569,7 @@ export class JobTable {
     if (key !== "" && ended === 0) this.keys.count(entry, 1, isCold);
     if (ended === 0 && entry.number <= this.#tenanted) {
       entry.tenant = this.keys.tenantOf(entry, isCold);
+      this.limits.checkTenant(entry, this.groups.of(entry));
     }
     this.entries.set(id, entry);
     if (entry.isHandled) this.#handled++;

@@ -10,6 +10,8 @@ import { BY_TURN, Order } from "./order.ts";
 /** The ready jobs of a tenant that are not blocked. Its horizon does not count cold jobs: 0 means none, and more means maybe. */
 class Tenant extends Order<Entry> {
   readonly name: string;
+  /** `true` while it waits outside the ring for a limit: see `group_limits.ts`. */
+  isHeld = false;
   readonly #tenants: Tenants;
 
   constructor(name: string, tenants: Tenants) {
@@ -33,7 +35,7 @@ class Tenant extends Order<Entry> {
   }
 }
 
-/** The tenants that are in the ring, or have jobs in memory. */
+/** The tenants that are in the ring, are held, or have jobs in memory. */
 export class Tenants {
   readonly ring = new Set<Tenant>();
   /** `true` if a tenant outside the ring may have ready jobs. */
@@ -83,11 +85,25 @@ export class Tenants {
     if (tenant && this.#leave(tenant)) this.join(tenant);
   }
 
+  /** Takes the turn of a tenant away until {@linkcode release}. */
+  hold(name: string): void {
+    const tenant = this.get(name);
+    tenant.isHeld = true;
+    this.#leave(tenant);
+  }
+
+  /** Gives a tenant that is held the last turn. */
+  release(name: string): void {
+    const tenant = this.#all.get(name);
+    if (!tenant?.isHeld) return;
+    tenant.isHeld = false;
+    this.join(tenant);
+  }
+
   /** Forgets a tenant that has no job in memory, and needs no turn. Returns true if so. */
   dropIfEmpty(tenant: Tenant): boolean {
-    if (this.ring.has(tenant) ? tenant.total > 0 : tenant.length > 0) {
-      return false;
-    }
+    const isParked = !this.ring.has(tenant) && !tenant.isHeld;
+    if (isParked ? tenant.length > 0 : tenant.total > 0) return false;
     this.#leave(tenant);
     this.#all.delete(tenant.name);
     return true;

@@ -17,6 +17,8 @@ export interface Assignment {
   readonly node: string;
   /** The key whose limit counts this attempt. */
   readonly key: string;
+  /** The same for its group; "" if groups have no limits. */
+  readonly group: string;
   /** Time at which the worker got the job, in ms since 1970; 0 if it is unknown. */
   readonly started: number;
 }
@@ -69,14 +71,20 @@ export class Workers {
   }
 
   /** Gives a job to a worker. */
-  add(name: string, id: string, key: string, started: number): void {
+  add(
+    name: string,
+    id: string,
+    key: string,
+    group: string,
+    started: number,
+  ): void {
     let worker = this.#workers.get(name);
     if (!worker) {
       const [node, process] = parseWorker(name);
       worker = { node, process, jobs: new Map(), lease: this.#leaseOf(name) };
       this.#workers.set(name, worker);
     }
-    const assignment = { worker: name, node: worker.node, key, started };
+    const assignment = { worker: name, node: worker.node, key, group, started };
     worker.jobs.set(id, assignment);
     this.#assignments.set(id, assignment);
     this.#changed.add(name);

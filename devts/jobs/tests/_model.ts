@@ -13,6 +13,8 @@ export interface ModelRules {
   readonly fair: boolean;
   readonly perKey: number;
   readonly ratePerKey?: Rate;
+  readonly perGroup?: number;
+  readonly ratePerGroup?: Rate;
   readonly attempts: number;
   readonly backoff: number;
   readonly keep: number;
@@ -23,6 +25,7 @@ export interface ModelRules {
 export interface ModelJob {
   readonly id: string;
   readonly key: string;
+  readonly group: string;
   readonly added: number;
   data: string;
   priority: number;
@@ -39,7 +42,7 @@ export class Model {
   readonly jobs = new Map<string, ModelJob>();
   /** The jobs of the running attempts, which may have been replaced since. */
   readonly running = new Map<string, ModelJob>();
-  readonly #starts: { key: string; at: number }[] = [];
+  readonly #starts: { key: string; group: string; at: number }[] = [];
   #last = 0;
 
   constructor(public rules: ModelRules, public now: number) {}
@@ -54,13 +57,14 @@ export class Model {
   }
 
   add(id: string, data: string, options: AddOptions): void {
-    const { key = "", priority = 0, delay = 0, replace } = options;
+    const { key = "", group = "", priority = 0, delay = 0, replace } = options;
     const { now } = this;
     const ended = this.jobs.get(id)?.ended ?? -Infinity;
     if (!replace && (ended === 0 || ended > now - this.rules.keep)) return;
     this.jobs.set(id, {
       id,
       key,
+      group,
       data,
       priority,
       added: now,
@@ -74,7 +78,9 @@ export class Model {
 
   /** Returns the jobs that may start, the next one first. */
   startable(): ModelJob[] {
-    return this.list("ready").filter((job) => this.#admits(job))
+    return this.list("ready").filter((job) =>
+      this.#admits(job) && this.#tenantAdmits(job)
+    )
       .sort((a, b) => b.priority - a.priority || a.number - b.number);
   }
 
@@ -100,9 +106,22 @@ export class Model {
       recent.length < (rate?.limit ?? Infinity);
   }
 
+  #tenantAdmits({ group, key }: ModelJob): boolean {
+    const { perGroup = Infinity, ratePerGroup: rate } = this.rules;
+    const count = (all: Iterable<{ group: string; key: string }>): number =>
+      [...all].filter((one) => (one.group || one.key) === (group || key))
+        .length;
+    const recent = this.#starts.filter(({ at }) =>
+      at + (rate?.window ?? 0) > this.now
+    );
+    return !(group || key) ||
+      count(this.running.values()) < perGroup &&
+        count(recent) < (rate?.limit ?? Infinity);
+  }
+
   start(job: ModelJob): void {
     this.running.set(job.id, job);
-    this.#starts.push({ key: job.key, at: this.now });
+    this.#starts.push({ key: job.key, group: job.group, at: this.now });
   }
 
   endAttempt(id: string, isDone: boolean): void {

@@ -35,7 +35,7 @@ export interface Coverage {
 export async function runQueue(
   parts: QueueParts,
   seed: number,
-  fair = false,
+  fair: boolean | "limited" = false,
 ): Promise<Coverage> {
   const world = new World(parts, seed, fair);
   try {
@@ -49,6 +49,10 @@ export async function runQueue(
   }
 }
 
+function inGroup(jobs: ModelJob[], { group }: { group?: string }): ModelJob[] {
+  return jobs.filter((job) => !group || job.group === group);
+}
+
 class World {
   readonly steps: string[] = [];
   readonly model: Model;
@@ -60,20 +64,27 @@ class World {
   /** `true` if every other crash is a deploy that relaxes or tightens the options for keys. */
   readonly #changesRules: boolean;
   readonly #hasGroups: boolean;
+  /** `true` if groups have limits. Each key then belongs to one group. */
+  readonly #isLimited: boolean;
   readonly #hasPacks: boolean;
   #queue!: Jobs<string, string>;
   #wasLong = false;
   #crashes = 0;
 
-  constructor(parts: QueueParts, seed: number, fair: boolean) {
-    this.#hasGroups = fair;
+  constructor(parts: QueueParts, seed: number, fair: boolean | "limited") {
+    this.#hasGroups = fair !== false;
+    this.#isLimited = fair === "limited";
     this.#hasPacks = (parts.sizes.pack?.least ?? Infinity) < 9;
     this.#random = seededRandom(seed);
     this.#changesRules = seed % 4 === 2;
     const rules: ModelRules = {
       perKey: this.#pick([1, 1, 2]),
       ...this.#pick([{}, { ratePerKey: { limit: 2, window: 4_500 } }]),
-      fair,
+      ...this.#isLimited && {
+        perGroup: this.#pick([1, 2]),
+        ...this.#pick([{}, { ratePerGroup: { limit: 2, window: 3_500 } }]),
+      },
+      fair: this.#hasGroups,
       attempts: 2,
       backoff: 3_000,
       keep: 5_500,
@@ -141,7 +152,8 @@ class World {
       const rate = rules.ratePerKey;
       this.model.rules = {
         ...rules,
-        fair: this.#hasGroups && !rules.fair,
+        fair: this.#isLimited || this.#hasGroups && !rules.fair,
+        ...rules.perGroup && { perGroup: 3 - rules.perGroup },
         perKey: 3 - rules.perKey,
         ...rate && { ratePerKey: { ...rate, limit: 5 - rate.limit } },
       };
@@ -181,7 +193,13 @@ class World {
           priority: this.#pick([0, 0, 0, 1, -0.5]),
           delay: this.#pick([0, 0, 0, 1_000, 5_000, 12_000]),
         };
-        return { ...options, data: "x".repeat(this.#pick([1, 1, 1, 900])) };
+        const own = this.#isLimited && options.key &&
+          { group: options.key.slice(2) };
+        return {
+          ...options,
+          ...own,
+          data: "x".repeat(this.#pick([1, 1, 1, 900])),
+        };
       },
     ).filter(({ id }, at, all) =>
       !id || all.findIndex((one) => one.id === id) === at
@@ -287,6 +305,7 @@ class World {
       newestFirst: this.#random() < 0.5,
       offset: this.#pick([0, 0, 2, 35]),
       limit: this.#pick([1, 4, 1_000]),
+      ...this.#anyGroup(),
     };
     this.steps.push(`read ${id} ${filter} ${JSON.stringify(options)}`);
     const [job, listed, stats] = await this.#settle(Promise.all([
@@ -299,7 +318,7 @@ class World {
       job && [job.key, job.priority, job.due, job.ended],
       own ? [own.key, own.priority, own.due, own.ended] : null,
     );
-    const all = model.list(filter).map(({ id }) => id);
+    const all = inGroup(model.list(filter), options).map(({ id }) => id);
     if (options.newestFirst) all.reverse();
     assertEquals(
       listed,
@@ -329,6 +348,7 @@ class World {
       ["waiting", "delayed", "failed", "done"] as const,
     );
     this.steps.push(`${method} ${filter}`);
+    const only = this.#anyGroup();
     let jobs: ModelJob[];
     if (method === "retryAll") {
       jobs = model.list("failed").sort((a, b) =>
@@ -339,13 +359,13 @@ class World {
       jobs = model.list("delayed");
       for (const { id } of jobs) model.update(id, { delay: 0 });
     } else {
-      jobs = model.list(filter).filter(({ added, ended }) =>
+      jobs = inGroup(model.list(filter), only).filter(({ added, ended }) =>
         (ended || added) < model.now - 3_500
       );
       for (const { id } of jobs) model.remove(id);
     }
     const count = method === "removeAll"
-      ? this.#queue.removeAll(filter, { olderThan: 3_500 })
+      ? this.#queue.removeAll(filter, { olderThan: 3_500, ...only })
       : this.#queue[method]();
     assertEquals(await this.#settle(count), jobs.length);
   }
@@ -398,6 +418,12 @@ class World {
       bytes[groupOf(place)] += size;
     }
     assertEquals(totalsOf(rows.get(TOTALS), codec)?.bytes, bytes);
+  }
+
+  #anyGroup(): { group?: string } {
+    return this.#isLimited
+      ? this.#pick([{}, { group: "a" }, { group: "0" }])
+      : {};
   }
 
   #anyId(): string {

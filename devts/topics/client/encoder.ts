@@ -11,7 +11,7 @@ import { checkText } from "../../work/attempts/checks.ts";
 import { decode, type Payloads } from "../../work/attempts/payloads.ts";
 import { parseExactly } from "../../work/outbox/exact_json.ts";
 import type { Encoded } from "../batch.ts";
-import { PARSED_BY, type ParsedOptions } from "../parsed_by.ts";
+import { PARSED_BY, type ParsedOptions } from "../../work/parsed_by.ts";
 import {
   type Content,
   contentOf,

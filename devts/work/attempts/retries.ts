@@ -13,6 +13,8 @@ export interface RetryRules {
   readonly attempts: number;
   /** Pause before the second attempt, in ms. */
   readonly backoff: number;
+  /** Fraction by which each pause grows at most, at random. */
+  readonly jitter?: number | undefined;
   /** Time limit of an attempt, in ms. */
   readonly runTimeout: number;
 }
@@ -42,9 +44,10 @@ export function verdictOf(error: unknown): Verdict {
 
 /** Returns what follows an attempt that has thrown. `before` is the number of earlier attempts that count. */
 export function retryAfter(
-  { attempts: max, backoff }: Pick<RetryRules, "attempts" | "backoff">,
+  { attempts: max, backoff, jitter = 0 }: Omit<RetryRules, "runTimeout">,
   before: number,
   { isPermanent, retryIn }: Verdict,
+  random: () => number,
 ): Retry {
   const attempts = before + (retryIn === undefined ? 1 : 0);
   if (isPermanent || retryIn === undefined && attempts >= max) {
@@ -53,7 +56,13 @@ export function retryAfter(
   // The exponent is limited, as 0 times infinity is no number.
   const doubled = backoff * 2 ** Math.min(before, 32);
   const delay = retryIn ?? Math.min(doubled, Math.max(backoff, MAX_BACKOFF));
-  return { attempts, delay };
+  if (jitter === 0 || retryIn !== undefined) return { attempts, delay };
+  return { attempts, delay: Math.ceil(delay * (1 + jitter * random())) };
+}
+
+/** @throws {RangeError} If the option `jitter` is given, and is out of its range. */
+export function checkJitter(what: string, jitter: unknown): void {
+  if (jitter !== undefined) checkNumber(`${what}jitter`, jitter, 0, 1);
 }
 
 /**

@@ -1,5 +1,10 @@
 /** One attempt of a step: calls its function, and decides what follows. */
-import { callHandler, type EffectCommit, reasonOf } from "@devts/node/internal";
+import {
+  callHandler,
+  type EffectCommit,
+  internalsOf,
+  reasonOf,
+} from "@devts/node/internal";
 import { holdResults } from "@devts/node/objects/internal";
 import { AttemptEffects } from "../../work/attempts/effects.ts";
 import { type Published, sizeOfItems } from "../../work/attempts/published.ts";
@@ -221,20 +226,22 @@ export class Attempt {
   }
 
   #thrown(thrown: unknown): Attempted {
-    const { scope: { logger }, rules, log } = this.#context;
+    const { scope, rules, log } = this.#context;
     const { options } = this.#call.request;
     const verdict = verdictOf(thrown);
     const { attempts, delay } = retryAfter(
       {
         attempts: options.attempts ?? rules.attempts,
         backoff: options.backoff ?? rules.backoff,
+        jitter: rules.jitter ?? internalsOf(scope).node.defaults.jitter,
       },
       this.#before,
       verdict,
+      scope.random,
     );
     const error = storeError(thrown);
     if (delay !== null && verdict.retryIn !== undefined) {
-      logger.debug(`${this.#title} was postponed by ${delay} ms`);
+      scope.logger.debug(`${this.#title} was postponed by ${delay} ms`);
       return { end: "postponed", attempts, error, delay };
     }
     log.stepThrew(this.#logged, thrown, error, delay === null);

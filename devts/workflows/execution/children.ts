@@ -38,12 +38,14 @@ export function requestOf(
   { kind, address, token }: ChildRow,
   op: "ask" | "cancel" | Verdict,
   keepUntil = 0,
+  isGone = false,
 ): Item {
   const replyTo = [addressOfRun(scope.name, parent.id), key, token] as const;
   if (kind === "method") return callItem(scope, "", address, "", [], replyTo);
   const id = uuidOf(`${parent.nonce} ${key}`);
   const request: ChildRequest<never> = {
     op,
+    ...isGone && { isGone },
     id,
     replyTo,
     ...keepUntil > 0 && { keepUntil },

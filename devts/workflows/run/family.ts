@@ -5,6 +5,7 @@ import {
   type KeyStore,
   type ObjectContext,
   type ReplyTo,
+  senderOf,
 } from "@devts/node/objects/internal";
 import type { ChildAnswer, Verdict } from "../../work/children.ts";
 import {
@@ -196,8 +197,25 @@ export class Family {
     this.#request(key, verdict);
   }
 
+  /** Tells the jobs that have failed, or may just do so, that this run or an ancestor is gone. */
+  #orphanJobs(): void {
+    const { state, askAt, hasFailedChild } = this.#head ?? {};
+    if (askAt === undefined && !hasFailedChild && state !== "failed") return;
+    for (const [key, row] of this.#run.store.entries<StepRow>(STEP)) {
+      const { child } = row;
+      // The queue may have been retired since.
+      if (
+        child?.kind !== "job" || !senderOf(this.#context.scope, child.address)
+      ) continue;
+      if (needsVerdict(row) || isAwaited(row)) {
+        this.#request(key, "unhandled", true);
+      }
+    }
+  }
+
   /** Cancels the children that are left, as the run has no use for them any more. */
-  cancelChildren(): void {
+  cancelChildren(isGone = false): void {
+    if (isGone) this.#orphanJobs();
     const { askAt, hasFailedChild } = this.#head ?? {};
     if (askAt === undefined && !hasFailedChild) return;
     for (const [key, row] of this.#run.store.entries<StepRow>(STEP)) {
@@ -211,7 +229,7 @@ export class Family {
         });
       } else if (child.kind === "job" || row.value) continue;
       // A run that has failed passes it on to its own children.
-      this.#request(key, "cancel");
+      this.#request(key, "cancel", isGone);
     }
     this.#run.object.linger = 0;
     this.#run.update({ askAt: undefined, hasFailedChild: undefined });
@@ -225,13 +243,21 @@ export class Family {
     }
   }
 
-  #request(key: string, op: "ask" | "cancel" | Verdict): void {
+  #request(key: string, op: "ask" | "cancel" | Verdict, isGone = false): void {
     const { id, store, object } = this.#run;
     const [nonce, child] = [this.#head?.nonce, store.get<StepRow>(key)?.child];
     if (nonce === undefined || !child) return;
     const until = op === "unhandled" ? this.#run.keepsChildrenUntil() : 0;
     object.post([
-      requestOf(this.#context.scope, { id, nonce }, key, child, op, until),
+      requestOf(
+        this.#context.scope,
+        { id, nonce },
+        key,
+        child,
+        op,
+        until,
+        isGone,
+      ),
     ]);
   }
 }

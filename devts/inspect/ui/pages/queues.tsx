@@ -84,6 +84,7 @@ function Jobs({ route }: { route: Route }): VNode {
           job: ({ id }) => (
             <a class="id" href={hrefOf("queues", route.name, id)}>{id}</a>
           ),
+          group: ({ group }) => group,
           added: ({ added }) => <When at={added} />,
           run: ({ parent }) =>
             parent && (

@@ -4,7 +4,7 @@ import { memoryStorage } from "@devts/devts/storage";
 import { testClock } from "@devts/devts/testing";
 import { memory } from "@devts/devts/transport/memory";
 import { Log } from "../../node/tests/_support.ts";
-import { DeclaredSchedules } from "./declared_schedules.ts";
+import { LocalSchedules } from "./local_schedules.ts";
 import { jobs } from "./mod.ts";
 
 const HOUR = 3_600_000;
@@ -51,7 +51,7 @@ Deno.test("nor does a server warn that leaves the schedules to a script", async 
 Deno.test("nor does an old server warn of a schedule that a deploy adds", () => {
   const logger = new Log();
   let now = HOUR;
-  const old = new DeclaredSchedules({
+  const old = new LocalSchedules({
     logger,
     name: "q",
     wallClock: () => now,

@@ -1,0 +1,167 @@
+/** The options that only `define.jobs` has. The queue's simulations test them through failovers. */
+import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
+import { z } from "zod";
+import { createNode, type Node } from "@devts/devts";
+import { gateway } from "@devts/devts/gateway";
+import { memoryStorage } from "@devts/devts/storage";
+import { testClock } from "@devts/devts/testing";
+import { memory } from "@devts/devts/transport/memory";
+import { Log } from "../../node/tests/_support.ts";
+import { define, type FailedJob, mount, PermanentError } from "./mod.ts";
+
+function newNode(logger = new Log()): Node {
+  return createNode({
+    cluster: crypto.randomUUID(),
+    storage: memoryStorage(),
+    transport: memory(),
+    logger,
+  });
+}
+
+function fail(_: string): never {
+  throw new PermanentError("no");
+}
+
+Deno.test("a schema refuses bad data, and transforms the rest once on each path", async () => {
+  using clock = testClock();
+  await using node = newNode();
+  const schema = z.number().positive().transform((euros) => 100 * euros);
+  const seen = new Set<number>();
+  const pay = define.jobs("pay", (cents, { attempt }) => {
+    seen.add(cents);
+    if (attempt === 1) throw new Error("again");
+  }, { schema, schedules: { rent: { cron: "* * * * *", data: 1 } } });
+  const orders = define.workflow("orders", async (step) => {
+    await step.do("publish", ({ publish }) => publish(pay, 2));
+    await step.call("call", pay, 3);
+  });
+  const app = mount(node, { pay, orders });
+  await node.start();
+  await app.orders.start();
+  await app.pay.add(4);
+  await app.pay.addMany([{ data: 5 }]);
+  await app.pay.update(await app.pay.add(99, { delay: 1_000 }), { data: 6 });
+  await app.pay.schedule("fee", "* * * * *", { data: 7 });
+  const route = { jobs: app.pay, add: () => true };
+  const api = gateway({
+    authorize: () => "ada",
+    jobs: { plain: route, checked: { ...route, data: schema } },
+  });
+  const post = async (name: string, data: number): Promise<number> => {
+    const init = {
+      method: "POST",
+      headers: { "content-type": "application/json" },
+      body: JSON.stringify({ data }),
+    };
+    return (await api(new Request(`http://localhost/jobs/${name}`, init)))
+      .status;
+  };
+  assertEquals([
+    await post("plain", 8),
+    await post("checked", 9),
+    await post("plain", -1),
+  ], [200, 200, 400]);
+  await assertRejects(() => app.pay.add(-1), TypeError, "its data is invalid");
+  await assertRejects(
+    () => app.pay.addMany([{ data: 10 }, { data: -1 }]),
+    TypeError,
+    "item 1",
+  );
+  await clock.advance(130_000);
+  assertEquals([...seen].sort(), [100, 200, 300, 400, 500, 600, 700, 800, 900]);
+});
+
+Deno.test("add takes the input of the schema, and onFailed gets its output at each failure", async () => {
+  using clock = testClock();
+  await using node = newNode();
+  const seen: [string, string][] = [];
+  const imports = define.jobs("imports", fail, {
+    schema: z.number().transform(String),
+    onFailed: () => cleanup,
+  });
+  const cleanup = define.jobs(
+    "cleanup",
+    ({ id, data }: FailedJob<string>) => void seen.push([id, data]),
+  );
+  // @ts-expect-error The queue takes other data.
+  define.jobs("other", (_: number) => {}, { onFailed: () => cleanup });
+  // @ts-expect-error The handler takes other data.
+  define.jobs("other", fail, { schedules: { a: { cron: "@daily", data: 1 } } });
+  const app = mount(node, { imports, cleanup });
+  await node.start();
+  // @ts-expect-error That is the output.
+  await assertRejects(() => app.imports.add("1"));
+  await app.imports.add(1, { id: "a" });
+  await clock.advance(1_000);
+  await app.imports.retryAll();
+  await clock.advance(1_000);
+  assertEquals(seen, [["a", "1"], ["a", "1"]]);
+});
+
+Deno.test("the log reports a failure that the queue of onFailed refuses", async () => {
+  const log = new Log();
+  await using node = newNode(log);
+  const cleanup = define.jobs("cleanup", () => {}, {
+    schema: z.unknown().refine(() => false),
+  });
+  const imports = define.jobs("imports", fail, { onFailed: () => cleanup });
+  const app = mount(node, { imports, cleanup });
+  await node.start();
+  await assertRejects(async () =>
+    app.imports.result(await app.imports.add(""))
+  );
+  assert(log.of("error").some((line) => line.includes("onFailed gets no job")));
+});
+
+Deno.test("mistakes in these options throw before the node starts", async () => {
+  const [missing, news] = [define.jobs("missing", fail), define.topic("news")];
+  let queue: object;
+  const mistakes: Record<string, object> = {
+    "Standard Schema": { schema: {} },
+    "() => queue": { onFailed: missing },
+    'needs "missing"': { onFailed: () => missing },
+    "definition of a queue": { onFailed: () => news },
+    "would never end": { onFailed: () => queue },
+    "such as { nightly": { schedules: { a: "@daily" } },
+    "must be an object": { schedules: [{ cron: "@daily" }] },
+    "five fields": { schedules: { a: { cron: "daily" } } },
+    "timezone": { schedules: { a: { cron: "@daily", timezone: "UTC" } } },
+    "its data is invalid": {
+      schema: z.string(),
+      schedules: { a: { cron: "@daily" } },
+    },
+  };
+  for (const [text, options] of Object.entries(mistakes)) {
+    await using node = newNode();
+    assertThrows(
+      () =>
+        mount(node, {
+          news,
+          queue: queue = define.jobs("queue", fail, options),
+        }),
+      TypeError,
+      text,
+    );
+  }
+});
+
+Deno.test("a queue stops while too many failures wait for a full queue, and loses none", async () => {
+  using clock = testClock();
+  const log = new Log();
+  await using node = newNode(log);
+  const cleanup = define.jobs("cleanup", (_: FailedJob) => {}, { maxJobs: 1 });
+  const imports = define.jobs("imports", (_: Uint8Array) => fail(""), {
+    onFailed: () => cleanup,
+    concurrency: 1,
+  });
+  const app = mount(node, { imports, cleanup }, { work: [imports] });
+  await node.start();
+  await app.imports.addMany(Array(160).fill({ data: new Uint8Array(900_000) }));
+  await clock.advance(5_000);
+  assert((await app.imports.counts()).waiting > 0);
+  assert(log.of("warn").some((line) => line.includes("no further job starts")));
+  const seen = new Set<string>();
+  app.cleanup.work(({ id }) => void seen.add(id));
+  await clock.advance(600_000);
+  assertEquals(seen.size, 160);
+});

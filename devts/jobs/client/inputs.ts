@@ -1,0 +1,125 @@
+/** Checks and encodes what an application passes to a queue, by whichever call. `what` starts the message of an error. */
+import type { Scope, StandardSchema } from "@devts/node";
+import {
+  parsed,
+  quoted,
+  reasonOf,
+  warnOfUnknown,
+  warnOnce,
+} from "@devts/node/internal";
+import { checkChoice, checkText } from "../../work/attempts/checks.ts";
+import type { Payloads } from "../../work/attempts/payloads.ts";
+import { checkCron, normalize } from "../cron.ts";
+import { InvalidData } from "../errors.ts";
+import { checkGroup, type QueueRules, SCHEDULE_OPTIONS } from "../options.ts";
+import { FAILED_OVERHEAD } from "../owner/on_failed.ts";
+import type { Schedule } from "../rows.ts";
+import type { AddOptions, ScheduleOptions } from "../types.ts";
+
+/** Maximum length of a cron expression, in characters. */
+const MAX_CRON = 1_000;
+
+/** The inputs of one queue. */
+export class Inputs {
+  readonly #scope: Scope;
+  readonly #payloads: Payloads;
+  readonly #rules: QueueRules;
+
+  constructor(scope: Scope, payloads: Payloads, rules: QueueRules) {
+    this.#scope = scope;
+    this.#payloads = payloads;
+    this.#rules = rules;
+  }
+
+  /** Returns the encoded output of the schema. `parsedBy` is the schema whose output the data is already. */
+  data(what: string, data: unknown, parsedBy?: StandardSchema): Uint8Array {
+    const { schema, onFailed } = this.#rules;
+    try {
+      if (schema && schema !== parsedBy) data = parsed(schema, data);
+    } catch (error) {
+      throw new InvalidData(`${what}its data is invalid: ${reasonOf(error)}`);
+    }
+    const max = this.#payloads.max - (onFailed ? FAILED_OVERHEAD : 0);
+    return this.#payloads.encode(data, `${what}its data`, max);
+  }
+
+  /** Returns the group to store. */
+  group(what: string, group: string | undefined): string | undefined {
+    if (this.#rules.fair) {
+      checkGroup(what, group);
+      return group;
+    }
+    if (group === undefined) return;
+    warnOnce(
+      this.#scope,
+      "group",
+      "the `group` of a job is ignored: give its queue the option `fair: true`",
+    );
+  }
+
+  /** Warns if a job escapes a limit that was probably meant for it. */
+  checkTenant({ group, key }: AddOptions): void {
+    const { fair, ratePerKey, ratePerGroup } = this.#rules;
+    if (key) return;
+    if (fair && group === undefined) {
+      warnOnce(
+        this.#scope,
+        "tenant",
+        'a job of this fair queue has neither `group` nor `key`, so it waits behind all other such jobs, and no limit of a tenant applies to it: pass its tenant as `group`, or a name such as "system" if it has none',
+      );
+    } else if (group && ratePerKey && !ratePerGroup) {
+      warnOnce(
+        this.#scope,
+        "ratePerKey",
+        "`ratePerKey` does not limit a job that has only a `group`: to limit each tenant, use `ratePerGroup`",
+      );
+    }
+  }
+
+  /** Returns the schedules of the option `schedules`; `null` unless the queue is a definition. */
+  declaredSchedules(): Map<string, Schedule> | null {
+    const { schedules } = this.#rules;
+    if (!schedules) return null;
+    return new Map(
+      Object.entries(schedules).map(([name, { cron, ...options }]) => [
+        name,
+        { ...this.schedule(name, cron, options), isDeclared: true },
+      ]),
+    );
+  }
+
+  schedule(
+    name: string,
+    source: string,
+    options: Partial<ScheduleOptions<unknown>>,
+  ): Schedule {
+    const what = `Cannot schedule ${quoted(name)} in "${this.#scope.name}": `;
+    warnOfUnknown(this.#scope.logger, options, SCHEDULE_OPTIONS);
+    const { missed = "once", overlap = "allow" } = options;
+    // An empty variable must not mean the time zone of the machine.
+    const timeZone = options.timeZone || "UTC";
+    checkText(`${what}its name`, name, 1);
+    if (typeof source !== "string" || source.length > MAX_CRON) {
+      throw new TypeError(
+        `${what}its cron expression must be a string such as "30 2 * * *", not ${
+          quoted(source)
+        }`,
+      );
+    }
+    checkText(`${what}its timeZone`, timeZone, 1);
+    checkChoice(`${what}missed`, missed, ["once", "skip"]);
+    checkChoice(`${what}overlap`, overlap, ["allow", "skip"]);
+    checkCron(source, timeZone, this.#scope.wallClock());
+    const cron = normalize(source);
+    const data = this.data(what, options.data);
+    return {
+      cron,
+      source: cron === source ? undefined : source,
+      timeZone,
+      data,
+      missed,
+      overlap,
+      group: this.group(what, options.group),
+    };
+  }
+}

@@ -1,0 +1,42 @@
+/** Implements `onFailed`. Only the owner sees each way in which a job can fail, so it publishes the job for that queue. */
+import type { Scope } from "@devts/node";
+import { quoted, reasonOf } from "@devts/node/internal";
+import { type Item, itemIn, Origins } from "@devts/node/objects/internal";
+import { decode, type Payloads } from "../../work/attempts/payloads.ts";
+import { originOf } from "../identity.ts";
+import type { FailureQueue } from "../options.ts";
+import type { JobRow } from "../rows.ts";
+
+/** Upper bound for what the id and the error add to the data of a failed job, in bytes. */
+export const FAILED_OVERHEAD = 8_192;
+
+/** Says why a queue whose outbox is full stops. */
+export const CONGESTED =
+  "no further job starts until the queue of onFailed has taken some of the failed ones: give it workers, or raise its maxJobs";
+
+/** Returns the items that a job publishes when it fails. */
+export type OnFailed = (id: string, job: JobRow) => Item[];
+
+export function onFailedOf(
+  scope: Scope,
+  payloads: Payloads,
+  target: FailureQueue,
+): OnFailed {
+  return (id, job) => {
+    const group = target.isFair && (job.group || job.key);
+    // A retry by hand changes the number, and a restore does not. So only the first leads to a job with another identity.
+    const cause = JSON.stringify([scope.name, id, originOf(job), job.number]);
+    try {
+      const failed = { id, data: decode(payloads, job.data), error: job.error };
+      const args = [target, failed, group ? { group } : {}];
+      return [itemIn(scope, "onFailed", args, new Origins(cause))];
+    } catch (error) {
+      scope.logger.error(
+        `the job ${quoted(id)} has failed, and onFailed gets no job for it: ${
+          reasonOf(error)
+        }`,
+      );
+      return [];
+    }
+  };
+}

@@ -1,0 +1,83 @@
+/** `awaitCancelled`: when the step of a job that is stopped learns of that. */
+import { assert } from "@std/assert";
+import { workflow } from "../../workflows/mod.ts";
+import type { jobsWith } from "../jobs.ts";
+import { DatabaseCluster, TINY } from "./_database_cluster.ts";
+import { testRule } from "./_faults.ts";
+
+const LEASE = 1_000_000;
+
+/** Stops a job whose handler takes some ms more, kills the server, and checks when the run compensates. */
+function compensatesAt(
+  due: number,
+  handlerTime: number,
+  verb: "cancel" | "remove",
+): (create: typeof jobsWith) => Promise<void> {
+  return async (create) => {
+    const scene = new DatabaseCluster({ jobsWith: create, sizes: TINY }, {});
+    const { clock } = scene;
+    let [id, compensated] = ["", 0];
+    const start = (isCallOnly: boolean) =>
+      scene.startWith(isCallOnly, (scope) => {
+        const queue = scope.use(
+          "pay",
+          create<null, void>({ awaitCancelled: true, lease: LEASE }, TINY),
+        );
+        const orders = scope.use(
+          "orders",
+          workflow(async (step) => {
+            try {
+              await step.call("pay", queue, null);
+            } catch {
+              await step.do("refund", () => compensated = clock.now());
+            }
+          }),
+        );
+        return { queue, orders };
+      });
+    const server = await start(false);
+    const { queue, orders } = (await start(true)).feature;
+    queue.work((_, job) => {
+      id = job.id;
+      return new Promise((resolve) => clock.after(handlerTime, resolve));
+    });
+    await clock.settle(orders.start());
+    await clock.passUntil(() => id !== "");
+    const began = clock.now();
+    await clock.settle(queue[verb](id));
+    await clock.pass(10_000);
+    server.crash();
+    await start(false);
+    await clock.pass(due);
+    const late = compensated - began - due;
+    assert(late >= 0 && late < 1_000, `it is ${late} ms late`);
+  };
+}
+
+testRule(
+  "the step of a cancelled job waits for its handler, through a failover",
+  compensatesAt(60_000, 60_000, "cancel"),
+  {
+    file: "held_answers.ts",
+    code: "if (row) this.#hold(row);",
+    fault: "",
+  },
+);
+testRule(
+  "so does that of a removed job",
+  compensatesAt(60_000, 60_000, "remove"),
+  {
+    file: "queue.ts",
+    code: " || this.#heldAnswers.has(replyTo)",
+    fault: "",
+  },
+);
+testRule(
+  "it waits for one lease at most, although its run asks meanwhile",
+  compensatesAt(LEASE, 2 * LEASE, "cancel"),
+  {
+    file: "held_answers.ts",
+    code: "wallClock() - row.since",
+    fault: "0",
+  },
+);

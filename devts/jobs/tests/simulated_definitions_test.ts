@@ -1,0 +1,275 @@
+/** `onFailed` and `schedules` through failovers and deploys. Each rule has a planted fault. */
+import { assert, assertEquals, assertRejects } from "@std/assert";
+import { seededRandom } from "@devts/routing/testing";
+import { testSeeds } from "../../../tests/harness/seeds.ts";
+import type { FailedJob } from "../../define/mod.ts";
+import { jobsWith } from "../jobs.ts";
+import { type Jobs, PermanentError } from "../mod.ts";
+import type { DefinedRules } from "../options.ts";
+import { DatabaseCluster, TINY } from "./_database_cluster.ts";
+import { testRule } from "./_faults.ts";
+
+const MINUTE = 60_000;
+const EACH_MINUTE = "* * * * *";
+
+interface Server {
+  readonly queue: Jobs<string, unknown>;
+  readonly cleanup: Jobs<FailedJob, void>;
+  crash(): void;
+  close(): Promise<void>;
+}
+
+/** Nodes with two long queues. */
+class Scene extends DatabaseCluster {
+  constructor(readonly create: typeof jobsWith, seed = 1) {
+    super({ jobsWith: create, sizes: TINY }, {}, { seed });
+  }
+
+  async start(defined: DefinedRules, isCallOnly = false): Promise<Server> {
+    const options = {
+      fair: true,
+      attempts: 2,
+      runTimeout: 3_000,
+      lease: 5_000,
+    };
+    const { node, feature, crash } = await this.startWith(
+      isCallOnly,
+      (scope) => ({
+        queue: scope.use(
+          "main",
+          this.create<string, unknown>(options, TINY, () => defined),
+        ),
+        cleanup: scope.use(
+          "cleanup",
+          this.create<FailedJob, void>(options, TINY),
+        ),
+      }),
+    );
+    return { ...feature, crash, close: () => this.clock.settle(node.close()) };
+  }
+
+  /** Starts a server that declares a schedule for each letter. */
+  deploy(names: string): Promise<Server> {
+    const entries = Array.from(
+      names,
+      (name) => [name, { cron: EACH_MINUTE, data: name, group: name }],
+    );
+    return this.start({ schedules: Object.fromEntries(entries) });
+  }
+
+  async names({ queue }: Server): Promise<string> {
+    return (await this.clock.settle(queue.schedules())).map(({ name }) => name)
+      .join("");
+  }
+
+  /** Checks that a schedule has added one job in each minute so far. */
+  async assertEachMinute({ queue }: Server, group: string): Promise<void> {
+    await this.passToSecond(40);
+    const jobs = await this.clock.settle(
+      Array.fromAsync(queue.list("waiting", { group })),
+    );
+    const minutes = jobs.map(({ id }) => new Date(id.slice(2)).getUTCMinutes());
+    assertEquals(
+      minutes,
+      Array.from({ length: this.clock.now() / MINUTE }, (_, n) => n + 1),
+    );
+  }
+
+  passToSecond(second: number): Promise<void> {
+    return this.clock.pass(
+      (MINUTE + 1_000 * second - this.clock.now() % MINUTE) % MINUTE,
+    );
+  }
+}
+
+async function failInEachWay(create: typeof jobsWith, seed = 1): Promise<void> {
+  const scene = new Scene(create, seed);
+  const { clock } = scene;
+  const random = seededRandom(seed);
+  const defined = { onFailed: { name: "queue/cleanup", isFair: true } };
+  let server = await scene.start(defined);
+  const { queue, cleanup } = await scene.start(defined, true);
+  let isCrashed = true;
+  const ways: Record<string, (worker: Server) => unknown> = {
+    throws: () => Promise.reject(new Error("no")),
+    permanent: () => Promise.reject(new PermanentError("no")),
+    hangs: () => new Promise(() => {}),
+    unstorable: () => () => {},
+    succeeds: () => "",
+    crashes({ crash }) {
+      crash();
+      isCrashed = true;
+      return new Promise(() => {});
+    },
+  };
+  const inputs = Object.keys(ways).flatMap((data) =>
+    Array.from(
+      { length: data === "crashes" ? 1 : 4 },
+      () => ({ data, group: data, delay: Math.floor(MINUTE * random()) }),
+    )
+  );
+  await clock.settle(queue.addMany(inputs));
+  await clock.settle(queue.cancel(await clock.settle(queue.add("throws"))));
+  for (let open = 1; open > 0;) {
+    assert(clock.now() < 120 * MINUTE, "jobs are stuck");
+    if (isCrashed) {
+      isCrashed = false;
+      const worker = await scene.start(defined, true);
+      worker.queue.work((way) => ways[way]?.(worker));
+    }
+    const before = await clock.settle(queue.counts());
+    open = before.waiting + before.running;
+    // The crash comes soon after a write, such as that of a failure.
+    const [end, size] = [clock.now() + 10_000, scene.log.of("warn").length];
+    await clock.passUntil(() =>
+      clock.now() >= end || scene.log.of("warn").length > size
+    );
+    if (random() < 0.8) continue;
+    await clock.pass(Math.floor(20 * random()));
+    server.crash();
+    server = await scene.start(defined);
+  }
+  await clock.pass(MINUTE);
+  const failed = await clock.settle(Array.fromAsync(queue.list("failed")));
+  assertEquals(failed.length, 17);
+  assertEquals(
+    await clock.settle(
+      Array.fromAsync(
+        cleanup.list("waiting"),
+        ({ data, group }) => [data, group],
+      ),
+    ),
+    failed.map(({ id, data, error, group }) => [{ id, data, error }, group]),
+  );
+}
+
+testSeeds(
+  "onFailed gets one job for each failure, while servers crash",
+  1,
+  (seed) => failInEachWay(jobsWith, seed + 1),
+);
+testRule("onFailed covers lost workers", failInEachWay, {
+  file: "queue.ts",
+  code: "if (onFailed && ",
+  fault: "if (onFailed && job.attempts > 0 && ",
+});
+
+async function deployAtRandom(
+  create: typeof jobsWith,
+  seed = 1,
+): Promise<void> {
+  const scene = new Scene(create, seed);
+  const random = seededRandom(seed);
+  let server = await scene.deploy("ax");
+  await scene.clock.settle(
+    server.queue.schedule("m", EACH_MINUTE, { data: "", group: "m" }),
+  );
+  for (const others of ["", "xy", "y", "y", "x", ""]) {
+    await scene.passToSecond(55 + 5 * random());
+    const isRolling = random() < 0.5;
+    const next = isRolling && await scene.deploy(`a${others}`);
+    if (random() < 0.5) server.crash();
+    else await server.close();
+    await scene.clock.pass(10_000 * random());
+    server = next || await scene.deploy(`a${others}`);
+    assertEquals(await scene.names(server), `am${others}`);
+  }
+  for (const name of "am") await scene.assertEachMinute(server, name);
+}
+
+testSeeds(
+  "schedules follow random deploys, and the others lose no job",
+  2,
+  (seed) => deployAtRandom(jobsWith, seed + 1),
+);
+testRule("a deploy leaves the schedules of schedule() alone", deployAtRandom, {
+  file: "schedule.ts",
+  code: "!row.isDeclared || ",
+  fault: "",
+});
+testRule("a declared schedule keeps its next time", deployAtRandom, {
+  file: "schedule.ts",
+  code: "isSame && before",
+  fault: "isSame && before && !before.isDeclared",
+});
+
+testRule("a declared schedule runs without any call", async (create) => {
+  const scene = new Scene(create);
+  const server = await scene.deploy("a");
+  await scene.clock.pass(5 * MINUTE);
+  await scene.assertEachMinute(server, "a");
+}, { file: "queue.ts", code: "own.declared?.size", fault: "false" });
+
+for (const isRolling of [true, false]) {
+  testRule(
+    `a declaration adopts a schedule, which survives a ${
+      isRolling ? "rolling" : "full"
+    } rollback`,
+    async (create) => {
+      const scene = new Scene(create);
+      const deployOld = async (): Promise<Server> => {
+        const old = await scene.deploy("");
+        await scene.names(old);
+        await scene.clock.settle(
+          old.queue.schedule("a", EACH_MINUTE, { data: "", group: "a" }),
+        );
+        return old;
+      };
+      await (await deployOld()).close();
+      const declaring = await scene.deploy("a");
+      await assertRejects(
+        () => declaring.queue.unschedule("a"),
+        TypeError,
+        "`schedules`",
+      );
+      await scene.passToSecond(58);
+      const next = isRolling && await deployOld();
+      await declaring.close();
+      await scene.clock.pass(5_000);
+      const old = next || await deployOld();
+      await scene.clock.pass(2 * MINUTE);
+      await scene.assertEachMinute(old, "a");
+    },
+    {
+      file: "schedule.ts",
+      code: isRolling ? "atStart.get(name) ?? " : " ?? this.#ended.get(name)",
+      fault: "",
+    },
+  );
+}
+
+testRule(
+  "a web tier that is rolled back first keeps its schedule",
+  async (create) => {
+    const scene = new Scene(create);
+    const declaring = await scene.deploy("a");
+    const web = await scene.start({ schedules: {} }, true);
+    await scene.clock.settle(
+      web.queue.schedule("a", EACH_MINUTE, { data: "", group: "a" }),
+    );
+    declaring.crash();
+    await scene.names(await scene.deploy(""));
+    await scene.clock.pass(2 * MINUTE);
+    await scene.assertEachMinute(web, "a");
+  },
+  { file: "schedule.ts", code: "row.overruled ?? ", fault: "" },
+);
+
+testRule(
+  "a deploy that changes the times keeps a job that is due",
+  async (create) => {
+    const scene = new Scene(create);
+    const first = await scene.start({
+      schedules: { a: { cron: "1 * * * *" } },
+    });
+    await scene.names(first);
+    await first.close();
+    await scene.clock.pass(MINUTE);
+    await scene.assertEachMinute(await scene.deploy("a"), "a");
+  },
+  {
+    file: "schedule.ts",
+    code: "nextRun(schedule, from)",
+    fault: "nextRun(schedule, now)",
+  },
+);
