@@ -4,3 +4,6 @@ import { StorageError } from "./types.ts";
 export function isDamage(error: unknown): boolean {
   return error instanceof StorageError && error.reason === "malformed";
 }
+
+/** For the error about a wrong checksum, the key of its row. The message lacks it, as a key can be a secret. */
+export const DAMAGED_KEYS: WeakMap<Error, string> = new WeakMap();

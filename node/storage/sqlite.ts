@@ -11,6 +11,7 @@ import { withBackwardList } from "./backward_lists.ts";
 import { type Catalog, CATALOGS, type TableNames } from "./catalog.ts";
 import { AFTER_CLEAN_EXIT } from "./clean_exits.ts";
 import { CommitQueue } from "./commit_queue.ts";
+import { DAMAGED_KEYS } from "./damage.ts";
 import { setKeyScan } from "./key_scans.ts";
 import { packRows, unpackRows } from "./packed.ts";
 import { type StorageSnapshot, withSnapshots } from "./snapshots.ts";
@@ -387,10 +388,12 @@ class SqliteFile implements Catalog {
     const answer = await this.#thread.ask(question);
     if ("rows" in answer) return answer.rows;
     if (answer.damage) this.#damaged(answer.damage);
-    throw new StorageError(
+    const error = new StorageError(
       answer.failure,
       `Cannot ${verb} ${this.#path}: ${answer.message}${end}`,
     );
+    if (answer.key !== undefined) DAMAGED_KEYS.set(error, answer.key);
+    throw error;
   }
 }
 

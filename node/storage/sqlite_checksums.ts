@@ -24,7 +24,7 @@ export function sumOf(key: Uint8Array, value: Uint8Array): number {
 /** @throws {Damage} If a key is not as it was written. */
 export function checkKey(key: Uint8Array | string, keySum: unknown): void {
   if (keySum === null || keySum === keySumOf(key)) return;
-  throw new Damage("a key has a wrong checksum");
+  throw new Damage("a key has a wrong checksum", { key });
 }
 
 /** @throws {Damage} If a row is not as it was written. */
@@ -34,7 +34,7 @@ export function checkRow(
   sum: unknown,
 ): void {
   if (sum === null || sum === sumOf(key, value)) return;
-  throw new Damage("a row has a wrong checksum");
+  throw new Damage("a row has a wrong checksum", { key });
 }
 
 /** Returns the names of the columns of a table; none if it does not exist. */

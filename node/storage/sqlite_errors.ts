@@ -8,6 +8,8 @@ export interface Failure {
   readonly message: string;
   /** The finding and the remedy, if the file is damaged. */
   readonly damage?: string;
+  /** The key of a row with a wrong checksum. */
+  readonly key?: string | undefined;
 }
 
 /** A failure with its kind, which an answer can carry to the other thread. */
@@ -24,13 +26,21 @@ export class Refusal extends Error {
 export class Damage extends Refusal {
   /** The finding and the remedy. */
   readonly advice: string;
+  readonly key: string | undefined;
 
-  /** @param alone The remedy for a server without replicas. */
-  constructor(finding: string, alone = "restore a backup") {
+  /** `alone` is the remedy for a server without replicas. */
+  constructor(
+    finding: string,
+    { alone = "restore a backup", key }: {
+      alone?: string;
+      key?: Uint8Array | string;
+    } = {},
+  ) {
     const advice =
       `${finding}. If other servers have replicas, stop this one, move the file and its -wal away, and start it again. Otherwise ${alone}`;
     super("malformed", `it is damaged: ${advice}`);
     this.advice = advice;
+    this.key = typeof key === "object" ? new TextDecoder().decode(key) : key;
   }
 }
 
@@ -49,8 +59,8 @@ const FAILURES: Readonly<Record<number, StorageFailure>> = {
 /** Returns the kind and the message of any error. */
 export function explain(error: unknown): Failure {
   if (error instanceof Damage) {
-    const { failure, message, advice } = error;
-    return { failure, message, damage: advice };
+    const { failure, message, advice, key } = error;
+    return { failure, message, damage: advice, key };
   }
   if (error instanceof Refusal) {
     return { failure: error.failure, message: error.message };

@@ -109,7 +109,10 @@ export class FileOwner {
       if (this.hasLostCommits && !acceptLoss) {
         throw new Damage(
           "its write-ahead log has lost commits",
-          "restore a backup, or start once with `createNode({ acceptLoss: true })` to go on without them",
+          {
+            alone:
+              "restore a backup, or start once with `createNode({ acceptLoss: true })` to go on without them",
+          },
         );
       }
       this.#start();

@@ -4,6 +4,7 @@
  * an entry that only one side has was deleted if the other side knew its write.
  */
 import type { Codec } from "@devts/protocol";
+import { DAMAGED_KEYS } from "../../storage/damage.ts";
 import type { StoredRow, StoredTable } from "../../storage/types.ts";
 import {
   EXPIRY_SIZE,
@@ -87,7 +88,9 @@ export class Restorer {
     } catch (error) {
       entries.tracksDirty = false;
       this.#store.reset();
-      throw error;
+      // The error is the same whether the storage or this class finds the damage.
+      const key = error instanceof Error ? DAMAGED_KEYS.get(error) : undefined;
+      throw key === undefined ? error : damagedRow(key);
     } finally {
       entries.tracksDirty = true;
     }
@@ -153,7 +156,7 @@ export class Restorer {
     const isHashed = (flags & IS_HASHED) !== 0;
     const isWhole = end + (isHashed ? HASH_SIZE : 0) === value.length;
     if (!isWhole || isHashed && !isIntact(value, key)) {
-      throw malformed(`the row of "${shown(name)}" is damaged`);
+      throw damagedRow(key);
     }
     const expires = (flags & EXPIRES) === 0 ? 0 : getU48(value, start);
     const from = expires > 0 ? start + EXPIRY_SIZE : start;
@@ -195,4 +198,9 @@ export class Restorer {
       if (!this.#stored.has(slot)) entries.dropDeleted(slot, stored);
     }
   }
+}
+
+function damagedRow(key: string): Error {
+  const name = shown(key.slice(ENTRY.length));
+  return malformed(key === ABOUT ? DAMAGED : `the row of "${name}" is damaged`);
 }
