@@ -415,29 +415,29 @@ const PROBES: Probes = {
   },
 
   async awaitCancelled(defaults, options) {
-    using clock = testClock();
     await using node = newNode(defaults);
-    const events: string[] = [];
-    const bank = Promise.withResolvers<void>();
-    const charges = define.jobs("charges", async () => {
-      await bank.promise;
-      events.push("charge");
+    const [started, bank] = [
+      Promise.withResolvers<string>(),
+      Promise.withResolvers<void>(),
+    ];
+    const charges = define.jobs("charges", (_: null, { id }) => {
+      started.resolve(id);
+      return bank.promise;
     }, options);
-    const orders = define.workflow("orders", async (step) => {
-      try {
-        await step.call("charge", charges, undefined, { timeout: 1_000 });
-      } catch {
-        await step.do("refund", () => events.push("refund"));
-      }
-    });
+    // Answers keep their order, so that of the job which is cancelled last wins only if the other one waits.
+    const orders = define.workflow("orders", (step) =>
+      Promise.race([
+        step.call("delayed", charges, null, { delay: 1e7 }).catch(() => true),
+        step.call("running", charges, null).catch(() => false),
+      ]));
     const app = mount(node, { charges, orders });
     await node.start();
-    await app.orders.start();
-    await clock.advance(10_000);
-    bank.resolve();
-    await clock.advance(2_000);
-    assertEquals(events.length, 2);
-    return events[0] === "charge";
+    const run = await app.orders.start();
+    await app.charges.cancel(await started.promise);
+    for await (const { id } of app.charges.list("delayed")) {
+      await app.charges.cancel(id);
+    }
+    return await app.orders.result(run).finally(bank.resolve) === true;
   },
 
   async includeOrphans(defaults, options) {
