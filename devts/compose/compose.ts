@@ -92,7 +92,8 @@ export interface NodeOptions {
   readonly acceptLoss?: boolean | undefined;
   /**
    * The part of V8's `heap_size_limit` that objects do not count on, in bytes, up to two thirds of that limit. A larger
-   * reserve evicts idle objects sooner. `"auto"` reserves only V8's young generation. Bun has no such limit.
+   * reserve evicts idle objects sooner. `"auto"` reserves only V8's young generation, and also evicts idle objects
+   * when the heap is almost full, whatever `maxMemory` allows. Bun has no such limit.
    *
    * @default {"auto" with `defaults: "1.0"`, otherwise 192 MiB}
    */
