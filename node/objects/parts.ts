@@ -37,7 +37,7 @@ import type { LeaseClock } from "../common/lease_clock.ts";
 import { pulseOf } from "../behaviours/pulse.ts";
 import { OwnerMonitor } from "./client/owner_monitor.ts";
 import { ServerMonitor } from "./client/server_monitor.ts";
-import { FLUSH_TIME } from "./outbox/sender_work.ts";
+import { flushTime } from "./outbox/sender_work.ts";
 import { budgetOf } from "./owner/memory/memory_budget.ts";
 import type { OwnedPartition } from "./owner/partition.ts";
 import {
@@ -183,7 +183,7 @@ export function offerServices(parts: ObjectParts): void {
     deliver(delivery): Promise<DeliveryResult> {
       // A drain waits for its calls, and a mere confirmation is not worth its whole time.
       const isBrief = delivery.entries.length === 0 && scope.draining.aborted;
-      const options = isBrief ? { timeout: FLUSH_TIME } : {};
+      const options = isBrief ? { timeout: flushTime(scope) } : {};
       return calls.call(key, DELIVER, [delivery], options, null) as Promise<
         DeliveryResult
       >;

@@ -1,10 +1,13 @@
 /** The timers and the unfinished work of the senders to one feature. */
 import type { Scope } from "../../behaviours/scope.ts";
+import { internalsOf } from "../../behaviours/scope_internals.ts";
 import { settledWithin } from "../../drainer.ts";
 import type { SenderScope } from "./sender.ts";
 
-/** Longest time for which a shutdown waits for confirmations, in ms. */
-export const FLUSH_TIME = 1_000;
+/** Returns the longest time for which a drain waits for confirmations, in ms. They must not make it time out. */
+export function flushTime(scope: Scope<never>): number {
+  return Math.min(1_000, internalsOf(scope).drainTimeout / 10);
+}
 
 export class SenderWork implements SenderScope {
   readonly clock: SenderScope["clock"];
@@ -43,7 +46,7 @@ export class SenderWork implements SenderScope {
     const scope = this.#scope;
     scope.draining.addEventListener("abort", () => {
       if (this.#isFlushing || !this.#flush()) return;
-      scope.hold(settledWithin(this.clock, this.#finished(), FLUSH_TIME));
+      scope.hold(settledWithin(this.clock, this.#finished(), flushTime(scope)));
     });
     scope.defer(() => void this.#flush(), { isFirst: true });
   }

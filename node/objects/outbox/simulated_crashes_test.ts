@@ -192,6 +192,21 @@ async function assertErasable(site: Site, key: string): Promise<void> {
   assert(!keys.includes(key));
 }
 
+/** Lets the owner of a page write a confirmation that its other replicas do not store. Returns that owner. */
+async function stallConfirmation(site: Site): Promise<string> {
+  let owner = "";
+  site.onParse = (id) => owner = id;
+  await site.start("a", "b", "c", "d");
+  await site.send(["page", "fine"]);
+  await site.clock.passUntil(() => owner !== "", MINUTE);
+  await site.clock.pass(300);
+  for (const id of ["b", "c", "d"].filter((id) => id !== owner)) {
+    await site.ask(({ machine }) => Promise.resolve(machine.crash()), id);
+  }
+  await site.ask(({ node }) => node.close());
+  return owner;
+}
+
 type Fault = readonly [file: string, code: string, fault: string];
 
 const RULES: Record<
@@ -271,6 +286,38 @@ const RULES: Record<
       assertEquals(await site.texts("page"), texts);
     },
     ["call_receiver.ts", "this.#context.isClosing()", "false"],
+  ],
+  "a short drain succeeds although the target of a confirmation is down": [
+    async (site) => {
+      await site.start("a", "b");
+      await site.send(["page", "fine"]);
+      await site.clock.pass(300);
+      site.restart("b");
+      await site.clock.pass(100);
+      assert(await site.ask(({ node }) => node.drain({ timeout: 500 })));
+    },
+    ["sender_work.ts", "drainTimeout / 10", "drainTimeout * 10"],
+  ],
+  "a drain does not await the commit of a confirmation": [
+    async (site) => {
+      const owner = await stallConfirmation(site);
+      assert(await site.ask(({ node }) => node.drain(), owner));
+    },
+    ["commits.ts", "this.#isTidying = true;", ""],
+  ],
+  "but it awaits a write that follows one": [
+    async (site) => {
+      const owner = await stallConfirmation(site);
+      await site.clock.pass(10);
+      await assertRejects(() =>
+        site.ask(
+          ({ pages }) => pages.get("page", { timeout: 100 }).erase(),
+          owner,
+        )
+      );
+      assertEquals(await site.ask(({ node }) => node.drain(), owner), false);
+    },
+    ["commits.ts", "this.#isTidying = false;", ""],
   ],
   "a plain call that crashes its servers is named": [
     async (site) => {

@@ -73,6 +73,8 @@ export class Commits {
   readonly #context: CommitsContext;
   #hasUnwritten = false;
   #hasLost = false;
+  /** `true` if all writes that are not committed come from `tidy`. */
+  #isTidying = false;
   #isFlushPlanned = false;
   #waitingReplies = 0;
   /** The events that wait for a commit; `null` if there are none. */
@@ -195,9 +197,19 @@ export class Commits {
     return this.#hasUnwritten;
   }
 
-  /** `true` if there are changes that are not committed, or never will be. */
+  /** `true` if there are changes that are not committed, or never will be. Those of `tidy` do not count. */
   get isWriting(): boolean {
-    return !this.isCommitted || this.#hasLost;
+    return this.#hasLost ||
+      (this.#isTidying ? this.#hasUnwritten : !this.isCommitted);
+  }
+
+  /** Writes changes that may be lost, so that a drain does not spend its time on them while the storage is down. */
+  tidy<T>(change: () => T): T {
+    if (this.isWriting) return change();
+    const result = change();
+    this.flush();
+    this.#isTidying = true;
+    return result;
   }
 
   /** `true` if all changes are committed, and all events are sent. */
@@ -232,6 +244,7 @@ export class Commits {
 
   /** Notes that no change is left to write. */
   written(): void {
+    this.#isTidying = false;
     this.#hasUnwritten = false;
   }
 

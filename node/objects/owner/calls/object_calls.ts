@@ -487,7 +487,10 @@ export class ObjectCalls {
     }
     if (method !== DELIVER) return this.#code.run(method, args);
     // Only the outboxes of other servers send it.
-    return this.#receive(args[0] as Delivery<DurableCall>);
+    const delivery = args[0] as Delivery<DurableCall>;
+    return delivery.entries.length > 0
+      ? this.#receive(delivery)
+      : this.#commits.tidy(() => this.#receive(delivery));
   }
 
   #receive(delivery: Delivery<DurableCall>): DeliveryResult | typeof MARKED {
