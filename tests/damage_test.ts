@@ -5,7 +5,8 @@ import { createNode } from "@devts/devts";
 import { inspect } from "@devts/devts/inspect";
 import { objects } from "@devts/devts/objects";
 import { map } from "@devts/devts/state";
-import { StorageError } from "@devts/devts/storage";
+import { type Storage, StorageError } from "@devts/devts/storage";
+import { isDamage } from "../node/storage/damage.ts";
 import { sqlite } from "@devts/devts/storage/sqlite";
 import {
   assert,
@@ -20,7 +21,7 @@ import { metricsOf } from "../devts/inspect/metrics.ts";
 import { readView, viewOf } from "../devts/inspect/view.ts";
 import { Book, KEYS, VOTERS } from "../node/objects/tests/_servers.ts";
 import { flip, flipEach, tempFolder } from "../node/storage/_files.ts";
-import { eventually, Log } from "../node/tests/_support.ts";
+import { Log } from "../node/tests/_support.ts";
 import { seededRandom } from "../routing/common/random.ts";
 import { fileServers } from "./harness/file_servers.ts";
 import { testSeeds } from "./harness/seeds.ts";
@@ -138,9 +139,9 @@ Deno.test("a single server refuses a damaged object, and serves the others", asy
     await servers.start("a");
     const { books } = servers.get("a");
     const answers = await servers.settle(Promise.all(
-      KEYS.map((key) => books.get(key).lines().catch(() => null)),
+      KEYS.map((key) => books.get(key, { timeout: 4_000 }).lines().catch(isDamage)),
     ));
-    assertEquals(answers, KEYS.map((key) => key === "book 3" ? null : LINES));
+    assertEquals(answers, KEYS.map((key) => key === "book 3" || LINES));
     await servers.settle(books.get("book 4").write(1));
   }
 });
@@ -159,13 +160,13 @@ Deno.test("the error of a call names the damaged file", async () => {
     storage: sqlite(path),
     logger,
   });
-  const books = node.use("books", objects(Book, { timeout: 1_000 }));
-  await eventually(() => logger.of("warn").join().includes("is damaged"));
+  const books = node.use("books", objects(Book));
   await assertRejects(
     () => books.get("one").lines(),
-    Error,
-    "shop.db is damaged",
+    StorageError,
+    "shop.db: it is damaged",
   );
+  assertStringIncludes(logger.of("warn").join(), "shop.db is damaged");
 });
 
 Deno.test("lost commits show in the log, the metrics and the dashboard, and need acceptLoss once", async () => {
@@ -203,7 +204,13 @@ Deno.test("lost commits show in the log, the metrics and the dashboard, and need
   for (const acceptLoss of [true, false]) {
     const logger = new Log();
     await using node = createNode({ cluster: "shop", logger, acceptLoss });
-    const cart = node.use("cart", map<number>({ storage: sqlite(path) }));
+    const storage: Storage = {
+      open(identity) {
+        assertEquals(Object.keys(identity), ["cluster", "name"]);
+        return sqlite(path).open({ ...identity }, logger);
+      },
+    };
+    const cart = node.use("cart", map<number>({ storage }));
     await node.start({ listen: "tcp://127.0.0.1:0" });
     assert(cart.has("apples") && !cart.has("plums"));
     assertEquals(logger.of("warn").join().includes("lost commits"), acceptLoss);

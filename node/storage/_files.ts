@@ -2,7 +2,7 @@
 import fs from "node:fs";
 import { tmpdir } from "node:os";
 import { packRows, unpackRows } from "./packed.ts";
-import { type Question, SqliteDatabase } from "./sqlite_worker.ts";
+import { failedTablesIn, type Question, SqliteDatabase } from "./sqlite_worker.ts";
 import { type Storage, StorageError, type StoredRow } from "./types.ts";
 
 /** Creates a folder for one test. */
@@ -66,10 +66,12 @@ export function inThread(path: string): Storage & Disposable {
           ) => value);
         },
         async commit(rows) {
-          await ask({
+          const answer = await ask({
             op: "commit",
             batches: [{ name, rows: packRows(rows) }],
           });
+          const failed = failedTablesIn(answer)[0]?.[1];
+          if (failed) throw new StorageError(failed.failure, failed.message);
         },
         close: () => Promise.resolve(),
       };

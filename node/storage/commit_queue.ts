@@ -7,6 +7,7 @@ interface WaitingCommit<T> extends PromiseWithResolvers<void> {
 export class CommitQueue<T> {
   readonly #store: (commits: readonly T[]) => Promise<unknown>;
   #waiting: WaitingCommit<T>[] = [];
+  #current: WaitingCommit<T>[] = [];
   #running: Promise<void> | null = null;
 
   constructor(store: (commits: readonly T[]) => Promise<unknown>) {
@@ -26,9 +27,17 @@ export class CommitQueue<T> {
     await this.#running;
   }
 
+  /** Rejects some of the commits that are being made or that wait. The others go on. */
+  fail(matches: (commit: T) => boolean, error: unknown): void {
+    for (const { commit, reject } of [...this.#current, ...this.#waiting]) {
+      if (matches(commit)) reject(error);
+    }
+    this.#waiting = this.#waiting.filter(({ commit }) => !matches(commit));
+  }
+
   async #run(): Promise<void> {
     while (this.#waiting.length > 0) {
-      const waiting = this.#waiting;
+      const waiting = this.#current = this.#waiting;
       this.#waiting = [];
       try {
         await this.#store(waiting.map(({ commit }) => commit));
@@ -40,6 +49,7 @@ export class CommitQueue<T> {
         }
       }
     }
+    this.#current = [];
     this.#running = null;
   }
 }

@@ -1,7 +1,7 @@
 import { StorageError } from "./types.ts";
 
 /** Returns true if an error concerns damaged rows, so that other rows may still work. */
-export function isDamage(error: unknown): boolean {
+export function isDamage(error: unknown): error is StorageError {
   return error instanceof StorageError && error.reason === "malformed";
 }
 

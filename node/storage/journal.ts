@@ -4,6 +4,8 @@
  *
  * A checkpoint writes each changed row to its own place, once, and then deletes the records that it covers. It
  * proceeds in slices that travel with the next commits, so no commit waits for all of it.
+ *
+ * A table refuses rows beside a damaged key. Each checkpoint carries those over into a new record.
  */
 import type { Clock } from "@devts/routing";
 import {
@@ -30,8 +32,8 @@ const MAX_AGE = 60_000;
 const MAX_RECORD = 1_048_576;
 /** Number of rows of a checkpoint that a commit carries, beyond its own number of rows. */
 const SLICE = 1_024;
-/** Length of the records from which commits fail while damage blocks a checkpoint, in bytes. */
-const MAX_BLOCKED = 67_108_864;
+/** Length of the rows that damage keeps from their places, above which commits fail, in bytes. */
+const MAX_CARRIED = 67_108_864;
 const NO_BYTES = new Uint8Array(0);
 
 /** A checkpoint in progress. */
@@ -62,8 +64,8 @@ export class JournaledTable implements RandomAccessTable {
   #isDue = false;
   #cancelTimer: (() => void) | null = null;
   #isClosed = false;
-  /** `true` once damage has failed a commit with rows of a checkpoint. Records are stored elsewhere, and may still work. */
-  #isBlocked = false;
+  /** The keys of the rows that the last checkpoint has carried over. */
+  readonly #carried = new Set<string>();
   /** Commits that wait for the one before share the next record. */
   readonly #commits = new CommitQueue<readonly StoredRow[]>(
     (commits) => this.#store(commits.flat()),
@@ -101,9 +103,7 @@ export class JournaledTable implements RandomAccessTable {
       value: null,
     }));
     if (journal.#records.length + deleted.length > 0) {
-      await journal.#storeAll(deleted).catch((error) => {
-        if (deleted.length > 0 || !isDamage(error)) throw error;
-      });
+      await journal.#storeAll(deleted);
     }
     return journal;
   }
@@ -236,10 +236,9 @@ export class JournaledTable implements RandomAccessTable {
   async #store(rows: readonly StoredRow[]): Promise<void> {
     const number = this.#last + 1;
     const key = PREFIX + number;
-    const record = isLong(rows) ? null : packRows([numberRow(number), ...rows]);
+    const record = lengthOf(rows) > MAX_RECORD ? null : packRows([numberRow(number), ...rows]);
     if (record === null) return await this.#storeAll(rows);
-    const skips = this.#isBlocked && this.#length < MAX_BLOCKED;
-    const checkpoint = skips ? null : this.#checkpoint ??= this.#startIfDue();
+    const checkpoint = this.#checkpoint ??= this.#startIfDue();
     const count = SLICE + rows.length;
     const slice = checkpoint?.rows.next(checkpoint.after, count) ?? [];
     const isLast = checkpoint !== null && slice.length < count;
@@ -248,9 +247,8 @@ export class JournaledTable implements RandomAccessTable {
     try {
       if (stored.length > 0) await this.#table.commit(stored);
     } catch (error) {
-      if (!checkpoint || this.#isBlocked || !isDamage(error)) throw error;
-      this.#isBlocked = true;
-      return await this.#store(rows);
+      if (!checkpoint || !isDamage(error)) throw error;
+      return await this.#storeAround(error, rows);
     }
     if (rows.length > 0) {
       this.#last = number;
@@ -261,27 +259,79 @@ export class JournaledTable implements RandomAccessTable {
     }
     if (isLast) this.#endCheckpoint();
     else if (checkpoint) checkpoint.after = slice.at(-1)?.key;
-    if (!skips && (this.#checkpoint || this.#isDue)) this.#proceed();
+    if (this.#checkpoint || this.#isDue) this.#proceed();
   }
 
   /** Commits rows with a whole checkpoint. A replay of earlier records would undo them. */
   async #storeAll(rows: readonly StoredRow[]): Promise<void> {
-    const all = new PendingRows();
-    all.add(this.#checkpoint?.rows.all() ?? []);
-    all.add(this.#changed.all());
+    const { all, records } = this.#pending();
     all.add(rows);
-    const records = [...this.#checkpoint?.records ?? [], ...this.#records];
     // The next number also covers the record of a commit that has failed, in case that has reached the disk.
     const number = this.#last + 1;
-    await this.#table.commit([...all.all(), ...endOf({ number, records })]);
+    try {
+      await this.#table.commit([...all.all(), ...endOf({ number, records })]);
+    } catch (error) {
+      if (!isDamage(error)) throw error;
+      return await this.#storeAround(error, rows);
+    }
     this.#last = number;
     this.#startOver();
     this.#endCheckpoint();
   }
 
+  /** Makes a whole checkpoint in a damaged table. One record remains, with the refused rows and the new ones. */
+  async #storeAround(damage: unknown, rows: readonly StoredRow[]): Promise<void> {
+    const { all, records } = this.#pending();
+    const sorted = all.next(undefined, Infinity);
+    const carried = [
+      ...sorted.filter(({ key }) => this.#carried.has(key)),
+      // The records have these rows, so they need not share a transaction.
+      ...await this.#place(sorted.filter(({ key }) => !this.#carried.has(key))),
+    ];
+    if (lengthOf(carried) > MAX_CARRIED) throw damage;
+    const number = this.#last + 1;
+    const key = PREFIX + number;
+    await this.#table.commit([
+      ...endOf({ number: this.#last, records }),
+      { key, value: packRows([numberRow(number), ...carried, ...rows]) },
+    ]);
+    this.#last = number;
+    this.#startOver();
+    this.#endCheckpoint();
+    this.#records.push(key);
+    this.#changed.add([...carried, ...rows]);
+    for (const row of carried) this.#carried.add(row.key);
+    if (rows.length > 0) this.#checkpointLater();
+  }
+
+  /** Writes rows to their places, and resolves to those that damage keeps out. */
+  async #place(rows: readonly StoredRow[]): Promise<readonly StoredRow[]> {
+    try {
+      await this.#table.commit(rows);
+      return [];
+    } catch (error) {
+      if (!isDamage(error)) throw error;
+      if (rows.length <= 1) return rows;
+      const half = rows.length >> 1;
+      return [
+        ...await this.#place(rows.slice(0, half)),
+        ...await this.#place(rows.slice(half)),
+      ];
+    }
+  }
+
+  /** Returns the rows and the keys of all records. */
+  #pending(): { all: PendingRows; records: string[] } {
+    const all = new PendingRows();
+    all.add(this.#checkpoint?.rows.all() ?? []);
+    all.add(this.#changed.all());
+    const records = [...this.#checkpoint?.records ?? [], ...this.#records];
+    return { all, records };
+  }
+
   #startIfDue(): Checkpoint | null {
     const isDue = this.#isDue || this.#records.length >= LIMITS.records ||
-      this.#length >= LIMITS.length || this.#changed.size >= LIMITS.rows;
+      this.#length >= LIMITS.length || this.#changed.size - this.#carried.size >= LIMITS.rows;
     if (!isDue) return null;
     const rows = this.#changed;
     const records = this.#records;
@@ -300,7 +350,7 @@ export class JournaledTable implements RandomAccessTable {
 
   #endCheckpoint(): void {
     this.#checkpoint = null;
-    this.#isBlocked = false;
+    this.#carried.clear();
     this.#checkpoints++;
   }
 
@@ -328,12 +378,12 @@ function endOf(
   ];
 }
 
-function isLong(rows: readonly StoredRow[]): boolean {
+function lengthOf(rows: readonly StoredRow[]): number {
   let length = 0;
   for (const { key, value } of rows) {
     length += key.length + (value?.length ?? 0);
   }
-  return length > MAX_RECORD;
+  return length;
 }
 
 /** Returns the first row of a record, which has its number. Releases before 0.7.0 write `null` as its value, and ignore that. */

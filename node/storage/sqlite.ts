@@ -4,7 +4,7 @@
  * @module
  */
 import { CallSite, see } from "../common/call_sites.ts";
-import { FILE_USERS, reportDamage } from "../common/damaged_files.ts";
+import { ACCEPT_LOSS, reportDamage } from "../common/damaged_files.ts";
 import { WatchedPromise } from "../common/watched_promise.ts";
 import { reasonOf } from "../errors.ts";
 import { withBackwardList } from "./backward_lists.ts";
@@ -20,6 +20,7 @@ import { onCleanExit } from "./sqlite_exit.ts";
 import {
   type Answer,
   type Batch,
+  failedTablesIn,
   fileKey,
   hasNamedWorkers,
   type Question,
@@ -160,7 +161,7 @@ class SqliteFile implements Catalog {
   /** Resolves once the file is closed and may be opened again. */
   closing: Promise<void> | null = null;
   readonly #commits = new CommitQueue<Batch>((batches) =>
-    this.#ask({ op: "commit", batches }, "write")
+    this.#store(batches)
   );
   /** The log of the last node that has opened a table. */
   #logger: StorageLogger | undefined;
@@ -191,10 +192,11 @@ class SqliteFile implements Catalog {
 
   /** @param usedAt The end of error messages. */
   async open(
-    { cluster, name }: StoredIdentity,
+    identity: StoredIdentity,
     logger: StorageLogger | undefined,
     usedAt: string,
   ): Promise<StoredTable> {
+    const { cluster, name } = identity;
     this.#logger = logger ?? this.#logger;
     if (this.#open.has(name)) {
       throw new StorageError(
@@ -208,7 +210,7 @@ class SqliteFile implements Catalog {
     let followsExit: boolean;
     try {
       const path = this.#path;
-      const acceptLoss = !!logger && !!FILE_USERS.get(logger)?.acceptLoss;
+      const acceptLoss = ACCEPT_LOSS in identity;
       const flags = await this.#ask(
         { op: "open", path, cluster, name, acceptLoss },
         "open",
@@ -351,6 +353,14 @@ class SqliteFile implements Catalog {
     return this.#commits.add({ name, rows: packRows(rows) });
   }
 
+  async #store(batches: readonly Batch[]): Promise<void> {
+    const answer = await this.#ask({ op: "commit", batches }, "write");
+    for (const [table, failure] of failedTablesIn(answer)) {
+      const error = this.#failed(failure, "write");
+      this.#commits.fail(({ name }) => name === table, error);
+    }
+  }
+
   async #closeTable(name: string): Promise<void> {
     if (!this.#open.delete(name)) return;
     await this.#commits.settled();
@@ -387,13 +397,18 @@ class SqliteFile implements Catalog {
   ): Promise<Uint8Array<ArrayBuffer> | null> {
     const answer = await this.#thread.ask(question);
     if ("rows" in answer) return answer.rows;
+    throw this.#failed(answer, verb, end);
+  }
+
+  /** Reports damage, and returns the error for the caller. */
+  #failed(answer: Failure, verb: string, end = ""): StorageError {
     if (answer.damage) this.#damaged(answer.damage);
     const error = new StorageError(
       answer.failure,
       `Cannot ${verb} ${this.#path}: ${answer.message}${end}`,
     );
     if (answer.key !== undefined) DAMAGED_KEYS.set(error, answer.key);
-    throw error;
+    return error;
   }
 }
 

@@ -93,20 +93,49 @@ Deno.test("a damaged key neither seems absent, nor is hidden by a write", async 
   await table.close();
 });
 
-Deno.test("a journal commits and restarts while a damaged key blocks its checkpoint", async () => {
+Deno.test("checkpoints go on beside a damaged key, and keep the rows that it refuses", async () => {
   using file = await files();
   flipEach(file.path, /key e/g);
-  for (const key of ["x", "y"]) {
+  // So many rows start a checkpoint, and so long a row skips the log.
+  const many = Array.from({ length: 16_384 }, (_, n) => row(`z${n}`));
+  const long = { key: "long", value: new Uint8Array(1_048_577) };
+  let value: Uint8Array | null = null;
+  for (const [n, rows] of [many, [long], [], []].entries()) {
     using storage = inThread(file.path);
     const table = await withRandomReads(await storage.open(SEATS));
-    const journal = await JournaledTable.open(table, systemClock());
-    // So many rows start a checkpoint.
-    const many = Array.from({ length: 16_384 }, (_, n) => row(`z${n}`));
-    await journal.commit([row("key f"), ...many]);
-    await journal.commit([row(key)]);
-    assertEquals(await journal.list("x"), [row("x")]);
-    await journal.close();
+    const journal = await JournaledTable.open(table, { ...systemClock(), after: () => () => {} });
+    if (value) {
+      assertEquals(await journal.get(["key f", "key ff"]), [value, row("key ff").value]);
+      assertEquals(await table.get(["x"]), [value]);
+      assertEquals((await table.list("j", "j")).length, 1);
+    } else await journal.commit([row("key ff")]);
+    await journal.commit([row("key f"), ...rows]);
+    value = Uint8Array.of(n);
+    await journal.commit([{ key: "key f", value }, { key: "x", value }]);
+    assertEquals(await table.list("z9999"), [row("z9999")]);
+    await assertDamage(() => journal.get(["key e"]));
+    // The other rounds end as in a crash.
+    if (rows.length === 0) await journal.close();
   }
+});
+
+Deno.test("damage fails the waiting commits of its table, and none of another", async () => {
+  using file = await files();
+  flipEach(file.path, /key e/g);
+  const seats = await withRandomReads(await sqlite(file.path).open(SEATS));
+  const other = await withRandomReads(await sqlite(file.path).open({ ...SEATS, name: "other" }));
+  // The commits after the first one share a transaction.
+  for (const first of [[], ["a"]]) {
+    await Promise.all([
+      ...first.map((key) => other.commit([row(key)])),
+      assertDamage(() => seats.commit([row("key f")])),
+      other.commit([row(`b${first}`)]),
+      assertDamage(() => seats.commit([row("x")])),
+    ]);
+  }
+  assertEquals(await other.list(""), ["a", "b", "ba"].map(row));
+  assertEquals(await seats.get(["x"]), [null]);
+  await Promise.all([seats.close(), other.close()]);
 });
 
 Deno.test("a damaged name of a table does not make it empty", async () => {

@@ -206,10 +206,9 @@ export class SqliteDatabase {
       case "list":
         return this.#read(question, (table) => packRows(table.list(question)));
       case "commit":
-        return this.#commit((session) => {
-          for (const { name, rows } of question.batches) {
-            session.rowsOf(name).apply(rows);
-          }
+        return this.#apply(question.batches).catch((error) => {
+          if (!explain(error).damage) throw error;
+          return this.#applyByTable(question.batches);
         });
       case "names":
         return jsonOf(namesIn(this.#opened().database));
@@ -324,6 +323,22 @@ export class SqliteDatabase {
     return null;
   }
 
+  #apply(batches: readonly Batch[]): Promise<null> {
+    return this.#commit((session) => {
+      for (const { name, rows } of batches) session.rowsOf(name).apply(rows);
+    });
+  }
+
+  /** Gives each table its own transaction, so that a damaged one fails alone. */
+  async #applyByTable(batches: readonly Batch[]): Promise<Uint8Array<ArrayBuffer>> {
+    const tables = new Map<string, Failure>();
+    for (const name of new Set(batches.map(({ name }) => name))) {
+      await this.#apply(batches.filter((batch) => batch.name === name))
+        .catch((error) => tables.set(name, explain(error)));
+    }
+    return jsonOf([...tables]);
+  }
+
   /** Commits the changes of `write`, which must be idempotent. */
   async #commit(write: (session: Session) => void): Promise<null> {
     const owner = this.#owned();
@@ -409,6 +424,13 @@ export class SqliteDatabase {
     if (this.#session?.database === database) return this.#session;
     return this.#session = new Session(database);
   }
+}
+
+/** Returns the tables whose batches have failed, from the answer to a commit. */
+export function failedTablesIn(answer: Uint8Array | null): [name: string, failure: Failure][] {
+  if (!answer?.length) return [];
+  // The worker runs the same release.
+  return JSON.parse(new TextDecoder().decode(answer)) as [string, Failure][];
 }
 
 function jsonOf(value: unknown): Uint8Array<ArrayBuffer> {

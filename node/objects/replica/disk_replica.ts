@@ -74,6 +74,8 @@ import { StagedChanges } from "./staged_changes.ts";
 const MAX_IN_TURN = 256;
 /** Maximum number of heads in memory. */
 const MAX_HEADS = 65_536;
+/** Maximum number of keys whose damage is remembered. The next read of a forgotten one finds it again. */
+const MAX_DAMAGED = 1_024;
 /** Maximum number of alarms in an answer. An owner keeps a page of each partition in memory. */
 const ALARM_PAGE = 128;
 /** Interval at which a disk that cannot be read is reported, in ms. */
@@ -138,6 +140,7 @@ export class DiskReplica implements ComparableReplica {
   readonly #started: number;
   readonly #promises = new Map<number, Promised>();
   readonly #heads = new Map<string, Head>();
+  readonly #damaged = new Map<string, Error>();
   /** Keys whose heads are read together, in this turn of the event loop. */
   #wanted: string[] = [];
   #reading: Promise<ReadonlyMap<string, Head>> | null = null;
@@ -284,12 +287,16 @@ export class DiskReplica implements ComparableReplica {
     return Promise.resolve(this.#agree(term, promised));
   }
 
+  damageOf(key: string): Error | undefined {
+    return this.#damaged.get(key);
+  }
+
   head(term: Term, key: string): Promise<Answer<Head>> {
     return this.#answer(term, async () => {
       const head = await this.#headOf(idOf(term.partition, key));
       return this.#refusal(term, this.#promised(term.partition)) ??
         { ok: head };
-    });
+    }, key);
   }
 
   rows(
@@ -310,7 +317,7 @@ export class DiskReplica implements ComparableReplica {
         value?.slice() ?? null,
       ]);
       return { ok: rows };
-    });
+    }, key);
   }
 
   list(
@@ -682,10 +689,17 @@ export class DiskReplica implements ComparableReplica {
   async #answer<T>(
     term: Term,
     read: () => Promise<Answer<T>>,
+    key?: string,
   ): Promise<Answer<T>> {
     const refusal = await this.#readRefusal(term);
     if (refusal !== undefined) return refusal;
-    return await read().catch((error) => this.#failedToRead(error));
+    if (key !== undefined) this.#damaged.delete(key);
+    return await read().catch((error) => {
+      if (key !== undefined && isDamage(error)) {
+        setBounded(this.#damaged, key, error, MAX_DAMAGED);
+      }
+      return this.#failedToRead(error);
+    });
   }
 
   /** Returns the answer of a disk that cannot be read: the owner asks again. */

@@ -193,6 +193,13 @@ export class Quorum {
       this.#context.replicaOf(host).select !== undefined;
   }
 
+  /** Returns the error if the only replica has found a key damaged. */
+  damageOf(key: string): Error | undefined {
+    const [host = "", ...others] = this.members;
+    if (others.length > 0) return undefined;
+    return this.#context.replicaOf(host).damageOf?.(key);
+  }
+
   /** Returns true if a host answers. */
   isAlive(host: string): boolean {
     return this.#context.isAlive(host);
@@ -304,10 +311,14 @@ export class Quorum {
     })();
   }
 
-  /** Asks all hosts until a majority has answered, and waits up to `grace` ms for the others. */
+  /**
+   * Asks all hosts until a majority has answered, and waits up to `grace` ms for the others. There is no answer if the
+   * only replica finds `key` damaged.
+   */
   async gather<T>(
     question: (replica: Replica, term: Term) => Promise<Answer<T>>,
     grace = GRACE,
+    key?: string,
   ): Promise<ReadonlyMap<string, T>> {
     const { clock } = this.#context;
     const answers = new Map<string, T>();
@@ -315,6 +326,7 @@ export class Quorum {
     let isOver = false;
     let cancel: (() => void) | null = null;
     const isDone = (): boolean => {
+      if (key !== undefined && this.damageOf(key)) return true;
       if (!majorityHas(this.copies, has)) return false;
       const isWaiting = this.members.some((host) =>
         !has(host) && this.isAlive(host)

@@ -14,6 +14,7 @@ import { optionOf } from "../../common/former_names.ts";
 import { VOLATILE } from "../../storage/volatile.ts";
 import { hasInternals, internalsOf } from "../../behaviours/scope_internals.ts";
 import type { Scope } from "../../behaviours/scope.ts";
+import { openTable } from "../../behaviours/tables.ts";
 import { reasonOf, RequestError, SenderForbiddenError } from "../../errors.ts";
 import { AntiEntropy } from "./anti_entropy.ts";
 import { CatchUp } from "./catch_up.ts";
@@ -600,14 +601,14 @@ export class Replication {
 
   #persist({ storage }: StateOptions): Persistence | null {
     if (!storage) return null;
-    const { cluster, name, logger, clock, codec } = this.#scope;
+    const { clock, codec } = this.#scope;
     this.#gate.isLoading = true;
     this.store.entries.tracksDirty = true;
     const persistence = new Persistence({
       store: this.store,
       codec,
       clock,
-      open: () => storage.open({ cluster, name }, logger),
+      open: () => openTable(this.#scope, storage),
       alone: (work) => this.#catchUp.alone(work),
       restored: () => this.#restored(),
       durable: () => this.#stored(),
