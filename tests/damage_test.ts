@@ -139,7 +139,9 @@ Deno.test("a single server refuses a damaged object, and serves the others", asy
     await servers.start("a");
     const { books } = servers.get("a");
     const answers = await servers.settle(Promise.all(
-      KEYS.map((key) => books.get(key, { timeout: 4_000 }).lines().catch(isDamage)),
+      KEYS.map((key) =>
+        books.get(key, { timeout: 4_000 }).lines().catch(isDamage)
+      ),
     ));
     assertEquals(answers, KEYS.map((key) => key === "book 3" || LINES));
     await servers.settle(books.get("book 4").write(1));

@@ -9,6 +9,7 @@ export function openTable(
   storage: Storage,
   name: string = scope.name,
 ): Promise<StoredTable> {
-  const mark = hasInternals(scope) && internalsOf(scope).node.acceptLoss && { [ACCEPT_LOSS]: true };
+  const mark = hasInternals(scope) && internalsOf(scope).node.acceptLoss &&
+    { [ACCEPT_LOSS]: true };
   return storage.open({ cluster: scope.cluster, name, ...mark }, scope.logger);
 }

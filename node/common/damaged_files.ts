@@ -5,7 +5,9 @@ import type { StorageLogger } from "../storage/types.ts";
  * Marks the identity of a table whose file may open although its log has lost commits. A symbol passes through a storage
  * that wraps ours, but stays out of the JSON by which a storage of the application may name its tables.
  */
-export const ACCEPT_LOSS: unique symbol = Symbol.for("devts.storage.acceptLoss");
+export const ACCEPT_LOSS: unique symbol = Symbol.for(
+  "devts.storage.acceptLoss",
+);
 
 /** A node, as its files see it. */
 export interface FileUser {

@@ -2,7 +2,11 @@
 import fs from "node:fs";
 import { tmpdir } from "node:os";
 import { packRows, unpackRows } from "./packed.ts";
-import { failedTablesIn, type Question, SqliteDatabase } from "./sqlite_worker.ts";
+import {
+  failedTablesIn,
+  type Question,
+  SqliteDatabase,
+} from "./sqlite_worker.ts";
 import { type Storage, StorageError, type StoredRow } from "./types.ts";
 
 /** Creates a folder for one test. */

@@ -236,7 +236,9 @@ export class JournaledTable implements RandomAccessTable {
   async #store(rows: readonly StoredRow[]): Promise<void> {
     const number = this.#last + 1;
     const key = PREFIX + number;
-    const record = lengthOf(rows) > MAX_RECORD ? null : packRows([numberRow(number), ...rows]);
+    const record = lengthOf(rows) > MAX_RECORD
+      ? null
+      : packRows([numberRow(number), ...rows]);
     if (record === null) return await this.#storeAll(rows);
     const checkpoint = this.#checkpoint ??= this.#startIfDue();
     const count = SLICE + rows.length;
@@ -280,7 +282,10 @@ export class JournaledTable implements RandomAccessTable {
   }
 
   /** Makes a whole checkpoint in a damaged table. One record remains, with the refused rows and the new ones. */
-  async #storeAround(damage: unknown, rows: readonly StoredRow[]): Promise<void> {
+  async #storeAround(
+    damage: unknown,
+    rows: readonly StoredRow[],
+  ): Promise<void> {
     const { all, records } = this.#pending();
     const sorted = all.next(undefined, Infinity);
     const carried = [
@@ -331,7 +336,8 @@ export class JournaledTable implements RandomAccessTable {
 
   #startIfDue(): Checkpoint | null {
     const isDue = this.#isDue || this.#records.length >= LIMITS.records ||
-      this.#length >= LIMITS.length || this.#changed.size - this.#carried.size >= LIMITS.rows;
+      this.#length >= LIMITS.length ||
+      this.#changed.size - this.#carried.size >= LIMITS.rows;
     if (!isDue) return null;
     const rows = this.#changed;
     const records = this.#records;

@@ -160,9 +160,7 @@ class SqliteFile implements Catalog {
   readonly #ignoreExit = onCleanExit(() => this.#recordExit());
   /** Resolves once the file is closed and may be opened again. */
   closing: Promise<void> | null = null;
-  readonly #commits = new CommitQueue<Batch>((batches) =>
-    this.#store(batches)
-  );
+  readonly #commits = new CommitQueue<Batch>((batches) => this.#store(batches));
   /** The log of the last node that has opened a table. */
   #logger: StorageLogger | undefined;
   /** The last backup. Backups run one after the other, as two may have the same path. */

@@ -18,6 +18,7 @@ import { withRandomReads } from "./random_reads.ts";
 import { sqlite } from "./sqlite.ts";
 import { Damage } from "./sqlite_errors.ts";
 import { SqliteRows } from "./sqlite_rows.ts";
+import { Scan } from "./sqlite_scan.ts";
 import { StorageError, type StoredRow } from "./types.ts";
 
 const SEATS = { cluster: "test", name: "seats" };
@@ -103,9 +104,15 @@ Deno.test("checkpoints go on beside a damaged key, and keep the rows that it ref
   for (const [n, rows] of [many, [long], [], []].entries()) {
     using storage = inThread(file.path);
     const table = await withRandomReads(await storage.open(SEATS));
-    const journal = await JournaledTable.open(table, { ...systemClock(), after: () => () => {} });
+    const journal = await JournaledTable.open(table, {
+      ...systemClock(),
+      after: () => () => {},
+    });
     if (value) {
-      assertEquals(await journal.get(["key f", "key ff"]), [value, row("key ff").value]);
+      assertEquals(await journal.get(["key f", "key ff"]), [
+        value,
+        row("key ff").value,
+      ]);
       assertEquals(await table.get(["x"]), [value]);
       assertEquals((await table.list("j", "j")).length, 1);
     } else await journal.commit([row("key ff")]);
@@ -123,7 +130,9 @@ Deno.test("damage fails the waiting commits of its table, and none of another", 
   using file = await files();
   flipEach(file.path, /key e/g);
   const seats = await withRandomReads(await sqlite(file.path).open(SEATS));
-  const other = await withRandomReads(await sqlite(file.path).open({ ...SEATS, name: "other" }));
+  const other = await withRandomReads(
+    await sqlite(file.path).open({ ...SEATS, name: "other" }),
+  );
   // The commits after the first one share a transaction.
   for (const first of [[], ["a"]]) {
     await Promise.all([
@@ -171,6 +180,30 @@ Deno.test("the scan reports a damaged row of a table that nobody opens", async (
   });
   assertMatch(await promise, /^the file \S+a\.db is damaged: .* move the file/);
   await table.close();
+});
+
+Deno.test("while the scan adds checksums, it leaves a tool the time to copy the file", async () => {
+  const times: number[] = [];
+  const { promise, resolve, reject } = Promise.withResolvers<void>();
+  const bytes = Uint8Array.of(1);
+  const scan = new Scan({
+    names: () => ["seats"],
+    pages: () => 2_500,
+    list: () => [{ key: bytes, value: bytes, hasSum: false }],
+    setSums() {
+      if (times.push(performance.now()) === 3) resolve();
+      return Promise.resolve();
+    },
+    onFailure: reject,
+  });
+  // The timers of the scan do not keep a process alive.
+  const limit = setTimeout(() => reject(new Error("no third step")), 60_000);
+  await promise.finally(() => {
+    clearTimeout(limit);
+    scan.stop();
+  });
+  const [, second = 0, third = 0] = times;
+  assert(third - second > 450);
 });
 
 Deno.test("rows that a tool has changed are sound, also in its copy", async () => {

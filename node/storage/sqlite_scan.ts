@@ -7,10 +7,13 @@ const STEP = 200;
 /** Pause before each step, and between two passes, in ms. */
 const PAUSE = 250;
 const REST = 86_400_000;
+/** Speed at which a slow tool copies a file, in pages per ms: 20 MB/s. */
+const COPY_SPEED = 5;
 
 /** The file of a {@linkcode Scan}. */
 export interface ScannedFile {
   names(): readonly string[];
+  pages(): number;
   /** Returns no rows for a table that was deleted. */
   list(name: string, range: Range): readonly ListedRow[];
   setSums(name: string, rows: readonly ListedRow[]): Promise<unknown>;
@@ -25,6 +28,9 @@ export class Scan {
   #after: Uint8Array | null = null;
   /** `false` after a failed write in this pass. A full disk can still be checked. */
   #canWrite = true;
+  /** Number of steps that have written since the last long pause, and the next pause in ms. */
+  #writes = 0;
+  #pause = PAUSE;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #isStopped = false;
 
@@ -46,13 +52,14 @@ export class Scan {
         return null;
       });
       if (this.#after === null) this.#names.shift();
-      this.#stepAfter(this.#names.length > 0 ? PAUSE : REST);
+      this.#stepAfter(this.#names.length > 0 ? this.#pause : REST);
     }, delay).unref();
   }
 
   /** Resolves to the last key that it has read, or to `null` at the end of a table. */
   async #step(): Promise<Uint8Array | null> {
     const file = this.#file;
+    this.#pause = PAUSE;
     if (this.#names.length === 0) {
       const names = [...file.names()];
       // A process may not live for a whole pass.
@@ -63,6 +70,11 @@ export class Scan {
     const rows = file.list(name, { after: this.#after, limit: STEP });
     const old = rows.filter(({ hasSum }) => !hasSum);
     if (old.length > 0 && this.#canWrite) {
+      // `.backup` of `sqlite3` starts over after each commit, so half of the time is left to it.
+      if (++this.#writes * PAUSE >= file.pages() / COPY_SPEED) {
+        this.#pause = this.#writes * PAUSE;
+        this.#writes = 0;
+      }
       await file.setSums(name, old).catch((error) => {
         this.#canWrite = false;
         file.onFailure(error);

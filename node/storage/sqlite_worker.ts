@@ -289,6 +289,7 @@ export class SqliteDatabase {
   #startScan(): Scan {
     return new Scan({
       names: () => namesIn(this.#owned().database)[0],
+      pages: () => pragma(this.#owned().database, "page_count"),
       list: (name, range) => {
         // Without its lock, the connection may see a mix of old and new pages.
         if (!this.#owned().isIntact() && !this.#copying) this.#owned().reopen();
@@ -330,7 +331,9 @@ export class SqliteDatabase {
   }
 
   /** Gives each table its own transaction, so that a damaged one fails alone. */
-  async #applyByTable(batches: readonly Batch[]): Promise<Uint8Array<ArrayBuffer>> {
+  async #applyByTable(
+    batches: readonly Batch[],
+  ): Promise<Uint8Array<ArrayBuffer>> {
     const tables = new Map<string, Failure>();
     for (const name of new Set(batches.map(({ name }) => name))) {
       await this.#apply(batches.filter((batch) => batch.name === name))
@@ -427,7 +430,9 @@ export class SqliteDatabase {
 }
 
 /** Returns the tables whose batches have failed, from the answer to a commit. */
-export function failedTablesIn(answer: Uint8Array | null): [name: string, failure: Failure][] {
+export function failedTablesIn(
+  answer: Uint8Array | null,
+): [name: string, failure: Failure][] {
   if (!answer?.length) return [];
   // The worker runs the same release.
   return JSON.parse(new TextDecoder().decode(answer)) as [string, Failure][];

@@ -53,8 +53,9 @@ export function voterRegisters(
   const usedAt = internals.callsOf("use").line();
   const check = copyCheckOf(scope);
   const open = (): Promise<StoredTable> =>
-    storage ? openTable(scope, storage) :
-      Promise.reject(new TypeError("There is no storage"));
+    storage
+      ? openTable(scope, storage)
+      : Promise.reject(new TypeError("There is no storage"));
   const registers = new VoterRegisters({
     id,
     voters,
