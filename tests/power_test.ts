@@ -1,12 +1,12 @@
 /** The power of a whole cluster fails. */
 import { assert, assertEquals } from "@std/assert";
 import { VOTERS } from "../node/objects/tests/_servers.ts";
-import { seededRandom } from "../routing/common/random.ts";
-import { fileServers } from "./harness/file_servers.ts";
+import { seededRandom } from "@devts/routing/testing";
+import { fileServers } from "./harness/_file_servers.ts";
 import { type Cut, HAS_NO_POWER_CUTS, PowerDisk } from "./harness/power.ts";
 import { testSeedLoop } from "./harness/seeds.ts";
 
-const PROGRAM = new URL("harness/power_program.ts", import.meta.url).pathname;
+const PROGRAM = new URL("harness/_power_program.ts", import.meta.url).pathname;
 
 testSeedLoop(
   "three servers keep all acknowledged writes through a power failure, unless their disks ignore syncs",

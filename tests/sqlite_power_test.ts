@@ -2,14 +2,14 @@
 import { DatabaseSync } from "node:sqlite";
 import { assertEquals, assertMatch } from "@std/assert";
 import { keysIn } from "../node/storage/_files.ts";
-import { seededRandom } from "../routing/common/random.ts";
+import { seededRandom } from "@devts/routing/testing";
 import {
   type Cut,
   HAS_NO_POWER_CUTS as ignore,
   PowerDisk,
 } from "./harness/power.ts";
 import { testSeedLoop } from "./harness/seeds.ts";
-import { type Runtime, RUNTIMES, Server } from "./harness/sqlite_servers.ts";
+import { type Runtime, RUNTIMES, Server } from "./harness/_sqlite_servers.ts";
 
 async function start(
   disk: PowerDisk,

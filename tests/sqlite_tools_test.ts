@@ -12,7 +12,7 @@ import {
   type Runtime,
   RUNTIMES,
   Server,
-} from "./harness/sqlite_servers.ts";
+} from "./harness/_sqlite_servers.ts";
 import { eventually } from "../node/tests/_support.ts";
 
 /** It knows no lock file, so it can open a file that is in use. */

@@ -23,8 +23,12 @@ export async function addJob(
   await demand("add this job", route.add, request.caller.user, data, options);
   const group = route.group &&
     await groupOf(route.group, request.caller.user, data);
-  const all = { ...options, id, ...group && { group } };
-  Object.defineProperty(all, PARSED_BY, { value: route.data });
+  const all = {
+    ...options,
+    id,
+    ...group && { group },
+    ...route.data && { [PARSED_BY]: route.data },
+  };
   try {
     return request.json({
       id: await request.passOn(() => route.jobs.add(data, all)),

@@ -18,7 +18,6 @@ import {
   SearchError,
   whyNoLabel,
 } from "@devts/node/objects/internal";
-import type { Selection } from "../admin/typed_labels.ts";
 import {
   checkChoice,
   checkCount,
@@ -340,4 +339,10 @@ class Search {
     const { gaps } = this.#context;
     if (!gaps.has(feature)) gaps.set(feature, reason);
   }
+}
+
+/** A search by labels as people type them, in one feature or in all. */
+interface Selection {
+  readonly feature: string | undefined;
+  readonly where: Record<string, string | true>;
 }

@@ -5,7 +5,6 @@
  */
 import { isPromise } from "../common/callbacks.ts";
 import { propertiesOf } from "../common/properties.ts";
-import { reasonOf } from "../errors.ts";
 
 /** A schema of any library that supports Standard Schema. */
 export interface StandardSchema<Input = unknown, Output = Input> {
@@ -111,7 +110,8 @@ function thrownByZod(schema: StandardSchema, value: unknown): TypeError | null {
   } catch (cause) {
     if (cause?.constructor?.name === "$ZodAsyncError") return null;
     return new TypeError(
-      `its schema has thrown: ${reasonOf(cause)}`.slice(0, MAX_TEXT),
+      `its schema has thrown: ${String(propertiesOf(cause).message ?? cause)}`
+        .slice(0, MAX_TEXT),
       { cause },
     );
   }

@@ -5,9 +5,11 @@ import { type Type, type } from "arktype";
 import fc from "fast-check";
 import * as v from "valibot";
 import { z } from "zod";
-import { KeyStore } from "../../../node/objects/owner/store/key_store.ts";
-import { WriteNumbers } from "../../../node/objects/replication/write_numbers.ts";
-import { isRecord, mapParts } from "../../../node/wire/parts.ts";
+import { isRecord, mapParts } from "@devts/node/internal";
+import {
+  KeyStore,
+  WriteNumbers,
+} from "../../../node/objects/tests/_internals.ts";
 import { testSeeds } from "../../../tests/harness/seeds.ts";
 import { DefinedObject } from "./defined_object.ts";
 import type { RowSchemas } from "./row_types.ts";

@@ -6,3 +6,4 @@ export { inventoryOf } from "../inventory/service.ts";
 export { labelRulesOf } from "../labels/label_rules.ts";
 export { internalObjects } from "../objects.ts";
 export { KeyStore } from "../owner/store/key_store.ts";
+export { WriteNumbers } from "../replication/write_numbers.ts";

@@ -1,6 +1,6 @@
 /** Servers in virtual time, each with a real SQLite file. */
 import { Book, Servers, VOTERS } from "../../node/objects/tests/_servers.ts";
-import { internalObjects } from "../../node/objects/objects.ts";
+import { internalObjects } from "../../node/objects/tests/_internals.ts";
 import { inThread } from "../../node/storage/_files.ts";
 
 /** Returns servers that use the files `a.db`, `b.db` and `c.db` of a folder. */

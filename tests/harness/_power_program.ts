@@ -3,7 +3,7 @@ import { statSync } from "node:fs";
 import { createNode } from "@devts/devts";
 import { sqlite } from "@devts/devts/storage/sqlite";
 import { memory } from "@devts/devts/transport/memory";
-import { internalObjects } from "../../node/objects/objects.ts";
+import { internalObjects } from "../../node/objects/tests/_internals.ts";
 import { Book, KEYS, VOTERS } from "../../node/objects/tests/_servers.ts";
 
 const { POWER_DIR, POWER_TRACE = "" } = Deno.env.toObject();

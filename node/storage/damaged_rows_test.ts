@@ -2,15 +2,15 @@
 import fs from "node:fs";
 import { DatabaseSync } from "node:sqlite";
 import { assertEquals, AssertionError, assertThrows } from "@std/assert";
-import { mutantTest } from "../node/coordination/tests/_mutant.ts";
-import { flip, tempFolder } from "../node/storage/_files.ts";
-import { packRows, type RawRow, unpackRows } from "../node/storage/packed.ts";
-import { ensureTable } from "../node/storage/sqlite_checksums.ts";
-import { explain } from "../node/storage/sqlite_errors.ts";
-import { checkPages } from "../node/storage/sqlite_format.ts";
-import { SqliteRows } from "../node/storage/sqlite_rows.ts";
-import { seededRandom } from "../routing/common/random.ts";
-import { testSeeds } from "./harness/seeds.ts";
+import { mutantTest } from "../coordination/tests/_mutant.ts";
+import { flip, tempFolder } from "./_files.ts";
+import { packRows, type RawRow, unpackRows } from "./packed.ts";
+import { ensureTable } from "./sqlite_checksums.ts";
+import { explain } from "./sqlite_errors.ts";
+import { checkPages } from "./sqlite_format.ts";
+import { SqliteRows } from "./sqlite_rows.ts";
+import { seededRandom } from "@devts/routing/testing";
+import { testSeeds } from "../../tests/harness/seeds.ts";
 
 const KEYS = Array.from({ length: 600 }, (_, n) => `key ${100 + n}`);
 const PREFIXES = [...new Set(KEYS.map((key) => key.slice(0, -1)))];
