@@ -23,6 +23,19 @@ groups:
         annotations:
           summary: "The database of {{ $labels.instance }} has gone back in time"
           description: Acknowledged writes and jobs may be lost. Compare recent work with other systems.
+      - alert: DevtsFileDamaged
+        expr: devts_damaged_file == 1
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.file }} on {{ $labels.instance }} is damaged"
+          description: If other servers have replicas, stop this one, move the file and its -wal away, and start it again. Otherwise restore a backup.
+      - alert: DevtsStorageErrors
+        expr: sum without (behaviour) (increase(devts_storage_errors_total[5m])) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} keeps failing to read or write its storage"
+          description: The log of the server has the cause, such as a full or failing disk.
       - alert: DevtsPartitionsUnavailable
         expr: devts_partitions_without_owner > 0 or devts_partitions_without_quorum > 0
         for: 1m
