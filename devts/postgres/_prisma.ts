@@ -7,7 +7,7 @@ import {
 
 const COMPILER = "@prisma/client/runtime/query_compiler_fast_bg.postgresql";
 
-const PrismaClient = getPrismaClient({
+export const PrismaClient = getPrismaClient({
   previewFeatures: [],
   clientVersion: "7.10.1",
   engineVersion: "",

@@ -1,7 +1,7 @@
 /**
  * An application can leave a transaction open on a connection that the storage shares. A statement in such a **foreign**
- * transaction is answered, but not committed. In a pool, that is a leak, and devts ends it. A single connection may be
- * in a transaction on purpose, as in a test, so devts leaves that alone.
+ * transaction is answered, but not committed. devts ends it as a leak, unless it may be on purpose: on a single
+ * connection, or with `allowOpenTransaction` in a pool of `pg`. Only that pool accepts a plain `begin`.
  */
 import {
   type BackendContext,
@@ -22,6 +22,15 @@ export interface Sharing {
 export function foreignError(): PassingError {
   return new PassingError(
     "its connection is in a transaction of the application, so nothing commits. End that transaction, or give postgres() a URL. For a test on a single connection, pass allowOpenTransaction: true",
+  );
+}
+
+export function warnOfOpen({ node }: Sharing): void {
+  warnEvery(
+    node,
+    60_000,
+    "open transaction",
+    "postgres() got a connection with an open transaction from the application's pool. Unless that commits, acknowledged writes are lost. Hold one client from begin to commit, and pass allowOpenTransaction: false, or give postgres() a URL",
   );
 }
 

@@ -85,8 +85,8 @@ export interface PostgresOptions {
    */
   readonly keepReceipts?: number;
   /**
-   * `true` lets a client with a single connection acknowledge writes inside a transaction of the application, as in a
-   * test that rolls back at its end. With `false`, they wait for the end of that transaction.
+   * `true` lets a pool of `pg` or a single connection acknowledge writes inside a transaction of the application, as in
+   * a test that rolls back at its end. With `false`, devts closes such a connection of a pool, and waits on a single one.
    *
    * @default {false if the node has `defaults: "1.0"`, otherwise true}
    */

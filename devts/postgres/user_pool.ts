@@ -1,6 +1,11 @@
 /** A pool of `pg` that the application has passed. Its `query` would keep a silent connection indefinitely. */
 import { outsideSections, propertiesOf } from "@devts/node/internal";
-import { foreignError, type Sharing, warnOfLeak } from "./foreign.ts";
+import {
+  foreignError,
+  type Sharing,
+  warnOfLeak,
+  warnOfOpen,
+} from "./foreign.ts";
 import { at, invoke, queryBy } from "./libraries/library.ts";
 import { ENDS, isProxiedClient } from "./proxies.ts";
 import type { Session } from "./session.ts";
@@ -88,12 +93,14 @@ export class UserPool {
       if (signal.aborted) release(true);
       signal.throwIfAborted();
       const { rows } = await client.query(text, values);
-      if (!isForeign || !sharing || this.#size === 1) {
+      if (!isForeign || !sharing || sharing.allowOpenTransaction) {
         release(generation === this.#generation);
-        if (isForeign && sharing?.allowOpenTransaction === false) {
-          throw foreignError();
-        }
+        if (isForeign && sharing && this.#size !== 1) warnOfOpen(sharing);
         return rows;
+      }
+      if (this.#size === 1) {
+        release(generation === this.#generation);
+        throw foreignError();
       }
     } finally {
       invoke(connection, "off", "readyForQuery", onReady);

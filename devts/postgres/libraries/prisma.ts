@@ -63,7 +63,10 @@ export const PRISMA: Library = {
         query(FAIL).then(() => Promise.reject(endedError()));
       const expiry = new AbortController();
       // As in Prisma, this is real time, also in a test with a virtual clock.
-      const timer = setTimeout(() => expiry.abort(expiredError(limit)), limit)
+      const timer = setTimeout(
+        () => expiry.abort(expiredError(database, limit)),
+        limit,
+      )
         .unref();
       return body({ given, gate, query, probe, expired: expiry.signal })
         .finally(() => clearTimeout(timer));
@@ -86,6 +89,11 @@ function withoutTimeout(
   database: Properties,
   onLimit: (time: number) => void,
 ): Properties {
+  // The method of a subclass may use private fields, which a view lacks.
+  const { constructor } = database;
+  if (typeof constructor === "function" && overrides(constructor.prototype)) {
+    return database;
+  }
   return propertiesOf({
     __proto__: database,
     _transactionWithCallback(call: Properties): unknown {
@@ -99,11 +107,26 @@ function withoutTimeout(
   });
 }
 
-/** It has the code of Prisma's own error. */
-function expiredError(limit: number): Error {
+/** Returns true if a class of the application defines `$transaction`. */
+function overrides(prototype: object | null): boolean {
+  if (!prototype || Object.hasOwn(prototype, "_transactionWithCallback")) {
+    return false;
+  }
+  return Object.hasOwn(prototype, "$transaction") ||
+    overrides(Reflect.getPrototypeOf(prototype));
+}
+
+/** It has the class and the code of Prisma's own error. */
+function expiredError(database: Properties, limit: number): unknown {
   const message =
     `Cannot commit once(): its transaction has exceeded Prisma's timeout of ${limit} ms, and is rolled back. Do slow work before once(), or raise that in transactionOptions`;
-  return Object.assign(new Error(message), { code: "P2028" });
+  const error = Object.assign(new Error(message), { code: "P2028" });
+  try {
+    invoke(at(database, "_requestHandler"), "handleRequestError", { error });
+  } catch (own) {
+    if (propertiesOf(own).code === error.code) return own;
+  }
+  return error;
 }
 
 function queryIn(value: Properties): Query {

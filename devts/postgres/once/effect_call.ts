@@ -33,6 +33,7 @@ import {
   warnOfLocks,
   warnOfPool,
   warnOfReadOnly,
+  warnOfRollback,
   warnOfSilence,
   warnOfSize,
   warnOfSubclass,
@@ -500,14 +501,15 @@ export class EffectCall {
   /** Returns an error if a function has ended its transaction, and a retry would skip or repeat a part of its work. */
   async #findPartial(one: Try, cause: unknown): Promise<PartialWork | null> {
     const { node, database, sql } = this.#context;
+    const { strict } = this.#request;
     const status = await statusOf(database, one);
     if (status !== "committed") {
-      const hasSent = one.begun?.hasSentOutside?.();
-      // A function that throws may only have logged its failure.
-      const wentOn = one.hasEnded
-        ? hasSent !== false
-        : hasSent && this.#request.strict;
-      return status === "aborted" && wentOn ? outsideError(cause) : null;
+      const wentOn = one.begun?.hasSentOutside?.() ?? one.hasEnded;
+      if (status !== "aborted" || !wentOn) return null;
+      if (strict) return outsideError(cause);
+      // Its later statements may be idempotent, or only have logged its failure.
+      warnOfRollback(node);
+      return null;
     }
     // Knex reports the commit while the function still runs.
     const hasReturned = await Promise.race([
@@ -521,7 +523,11 @@ export class EffectCall {
       database.read(sql.mark(one.fresh, isPartial), integer).catch((error) =>
         warnOfUnmarked(node, error)
       );
-    await mark(true);
+    const isMarked = Boolean(await mark(true));
+    // The handler may catch the error of its function. If it does not, the mark fails the retry.
+    if (isMarked && !hasReturned && !strict && !this.#signal.aborted) {
+      return null;
+    }
     // A function can outlive its abort, and still finish its work.
     if (!hasReturned) one.returns?.then((returns) => returns && mark(false));
     return partialError(sql, one.fresh[0] ?? "", { cause });

@@ -96,6 +96,14 @@ export function warnOfReadOnly(node: BackendContext): void {
   );
 }
 
+export function warnOfRollback(node: BackendContext): void {
+  warn(
+    node,
+    "own rollback",
+    "the function of once() has sent a ROLLBACK, so any later statements have committed by themselves, and a retry repeats them. Use a savepoint there, or pass strict: true to prevent that retry",
+  );
+}
+
 export function warnOfUnmarked(node: BackendContext, error: unknown): void {
   warn(
     node,

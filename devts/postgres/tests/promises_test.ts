@@ -87,7 +87,13 @@ const FAULTS: readonly (readonly [
     "gate.hasOverflowed",
     "false",
   ],
-  ["pg", "a failure after an inner", "effect_call.ts", "await mark(true);", ""],
+  [
+    "pg",
+    "a failure after an inner",
+    "effect_call.ts",
+    "await mark(true)",
+    "true",
+  ],
   [
     "pg",
     "a function that commits all",

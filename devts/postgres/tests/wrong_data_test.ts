@@ -1,5 +1,7 @@
 /** Mistakes of an application, defaults of its libraries and moves of its database give no wrong data. */
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { PrismaPg } from "@prisma/adapter-pg";
+import { PrismaClientKnownRequestError } from "@prisma/client/runtime/client";
 import { drizzle } from "drizzle-orm/node-postgres";
 import { drizzle as drizzleSql } from "drizzle-orm/postgres-js";
 import knex from "knex";
@@ -15,7 +17,7 @@ import { workflow } from "@devts/devts/workflows";
 import { propertiesOf } from "@devts/node/internal";
 import { KeyedObject, objects } from "@devts/node/objects";
 import { Log } from "../../../node/tests/_support.ts";
-import { prismaClient } from "../_prisma.ts";
+import { PrismaClient, prismaClient } from "../_prisma.ts";
 import { DatabaseAddress } from "../_proxy.ts";
 import { Postgres, POSTGRES_BIN, sql } from "../_server.ts";
 import { at, invoke } from "../libraries/library.ts";
@@ -201,6 +203,39 @@ Deno.test({
       }
     });
 
+    await test.step("without strict, an inner commit or rollback keeps the error, and a rollback warns", async () => {
+      for (const strict of [false, true]) {
+        const { result } = trial.call(async (tx) => {
+          await tx.run("commit");
+          throw new RangeError("declined");
+        }, { strict });
+        await assertRejects<Error>(
+          () => result,
+          strict ? PermanentError : RangeError,
+        );
+      }
+      const { result } = trial.call(async (tx) => {
+        await tx.run("rollback");
+        await tx.run("select");
+      });
+      await assertRejects(() => result, TypeError, "ended the transaction");
+      assertMatch(trial.warnings.join(), /has sent a ROLLBACK/);
+    });
+
+    await test.step("a subclass of Prisma's client keeps its private fields", async () => {
+      class Patient extends PrismaClient {
+        readonly #options = { timeout: 60_000 };
+        override $transaction(work: unknown): Promise<unknown> {
+          return super.$transaction(work, this.#options);
+        }
+      }
+      const db = stack.adopt(
+        new Patient({ adapter: new PrismaPg({ connectionString: url }) }),
+        (one) => one.$disconnect(),
+      );
+      assertEquals(await trial.job((once) => once(db, () => 1)).result, 1);
+    });
+
     await test.step("query builders that never ran are refused", async () => {
       const kysely = new Kysely<{ sales: { item: string } }>({
         dialect: new PostgresDialect({ pool }),
@@ -250,7 +285,7 @@ Deno.test({
           );
           const error = await assertRejects(
             () => result,
-            Error,
+            PrismaClientKnownRequestError,
             "timeout of 5000 ms",
           );
           assertEquals(propertiesOf(error).code, "P2028");
@@ -276,7 +311,10 @@ Deno.test({
       const [pool, js] = [newPool(stack, url), newSql(stack, url, { max: 2 })];
       for (const client of [pool, js]) {
         const log = new Log();
-        await using node = newNode(postgres(client), log);
+        await using node = newNode(
+          postgres(client, { allowOpenTransaction: client === js }),
+          log,
+        );
         const orders = node.use("orders", objects(Order, { timeout: 60_000 }));
         await node.start();
         await orders.get("a").set("open");
@@ -291,6 +329,57 @@ Deno.test({
         await orders.get("a").set("paid");
         assertEquals(await stored(url, node), ["paid"]);
         assertMatch(log.of("warn").join(), /an open transaction/);
+      }
+    });
+
+    await test.step("by default, a transaction on a pool of pg survives, with a warning", async () => {
+      const [pool, log] = [newPool(stack, url), new Log()];
+      // All statements get the other connection.
+      using held = new DisposableStack();
+      await using node = newNode(postgres(pool), log);
+      const orders = node.use("orders", objects(Order));
+      await node.start();
+      held.adopt(await pool.connect(), (one) => one.release());
+      await pool.query("begin; create table kept as select 1 as n");
+      await orders.get("a").set("paid");
+      await pool.query("commit");
+      assertEquals(await sql(url, "table kept"), [{ n: 1 }]);
+      assertMatch(log.of("warn").join(), /allowOpenTransaction: false/);
+    });
+
+    await test.step("a server that cannot add the triggers of labels waits only if searches rely on them", async () => {
+      const pool = newPool(stack, url);
+      await pool.query(migrationSql("moved"));
+      for (const state of ["first", "moved"]) {
+        await pool.query(
+          "drop trigger if exists add_labels on moved.rows; drop trigger if exists drop_labels on moved.rows",
+        );
+        using held = new DisposableStack();
+        const holder = held.adopt(
+          await pool.connect(),
+          (one) => one.release(true),
+        );
+        await holder.query("begin; lock moved.rows in row exclusive mode");
+        const logger = new Log();
+        await using node = createNode({
+          cluster: "moved",
+          storage: postgres(url, { schema: "moved" }),
+          transport: memory(),
+          logger,
+        });
+        const orders = node.use(
+          "orders",
+          objects(Order, {
+            timeout: 60_000,
+            labels: (store) => ({ state: store.get<string>("state") }),
+          }),
+        );
+        const written = node.start().then(() => orders.get("a").set(state));
+        await until(() => /cannot relabel yet/.test(logger.of("warn").join()));
+        if (state === "first") await written;
+        await holder.query("commit");
+        await written;
+        assertEquals((await orders.find({ state })).items.length, 1);
       }
     });
 

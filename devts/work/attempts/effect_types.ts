@@ -29,7 +29,8 @@ export interface OnceOptions {
   readonly conflictRetry?: "handler" | "function";
   /**
    * `true` also fails work that only may be half done: if `work` returns any query builder, leaves a loop of reads
-   * running, or throws after it has sent statements behind a `ROLLBACK` of its own. The latter is not retried.
+   * running, or sends statements after a `ROLLBACK` of its own. The latter is not retried, and neither is a throw after
+   * a `COMMIT` of its own.
    *
    * @default {true if the node has `defaults: "1.0"`, otherwise false}
    */

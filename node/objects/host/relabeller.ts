@@ -84,9 +84,20 @@ export class Relabeller {
   async open(): Promise<void> {
     const { labels, scope } = this.#context;
     if (!labels) return;
-    await this.#attempt(() => this.#openIndex());
+    // A moved database can have marks, but index no writes. No scan would repair those.
+    while (
+      !await this.#attempt(() => this.#openIndex()) && !scope.signal.aborted &&
+      await this.#mayHaveMarks()
+    ) await pause(scope.clock, RETRY, scope.signal);
     this.#sampleUntil = scope.clock.now() + FIRST_SAMPLE;
     this.#run(labels);
+  }
+
+  async #mayHaveMarks(): Promise<boolean> {
+    const { table } = this.#context;
+    const stored = await table.read();
+    if (!stored) return !await table.isMissing();
+    return stored.labels?.marks.some((mark) => mark !== null) === true;
   }
 
   /** Notes that the database has lost commits, which may include the creation of its index. */
