@@ -1,5 +1,11 @@
 /** Programs that compile with the types of released versions. Only the compiler checks them. */
 import type { Client, WorkflowClient } from "@devts/devts/client";
+import {
+  define,
+  type DefinedJobContext,
+  type DefinedJobsOptions,
+  type JobsDefinition,
+} from "@devts/devts/define";
 import type { Effects, Jobs } from "@devts/devts/jobs";
 import {
   KeyedObject,
@@ -139,4 +145,40 @@ export function workflowOr(
   let orders = node.use("orders", workflow((_, id: string) => id, { keep: 1 }));
   if (fake) orders = fake;
   return orders;
+}
+
+/** Wraps the handler of each queue, and gives it default options. */
+export const guardedJobs: typeof define.jobs = (name, handler, options) =>
+  define.jobs(name, (data, context) => {
+    context.signal.throwIfAborted();
+    return handler(data, context);
+  }, { attempts: 5, ...options });
+
+/** Replaces `jobs` with a function that has a signature of its own. */
+export const billing: typeof define = {
+  ...define,
+  jobs: <T, R>(
+    name: string,
+    handler: (data: T, context: DefinedJobContext) => R | PromiseLike<R>,
+    options?: DefinedJobsOptions,
+  ) => define.jobs(`billing-${name}`, handler, options),
+};
+
+export function queueOf<T>(
+  handler: (data: T) => void,
+  options: Parameters<typeof define.jobs>[2],
+): JobsDefinition<T> {
+  return define.jobs("queue", handler, options);
+}
+
+export function delayed<T, R>(queue: Jobs<T, R>): Jobs<T, R> {
+  return { ...queue, add: (data) => queue.add(data, { delay: 1_000 }) };
+}
+
+/** Passes `retryAll` as a callback. */
+export function retryAfter(
+  repair: Promise<unknown>,
+  mails: Jobs<string, void>,
+): Promise<number> {
+  return repair.then(mails.retryAll);
 }

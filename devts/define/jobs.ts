@@ -81,12 +81,16 @@ export interface JobDataOptions<T, I = T> {
 /** The result of `define.jobs`. `T` is the data of a job, `R` its result, and `I` the input of its schema. */
 export interface JobsDefinition<T, R = void, Env = unknown, I = T>
   extends Definition<Jobs<T, R, R, I>, Env> {
+  // Without `NoInfer`, a wrapper of `define.jobs` would infer these options as its data.
   /** The signature of `publish` for it. */
-  readonly "~publish": Use<WithData<I, Omit<AddOptions, "transaction">>, void>;
+  readonly "~publish": Use<
+    WithData<NoInfer<I>, Omit<AddOptions, "transaction">>,
+    void
+  >;
   /** The signature of `step.call` for it. */
   readonly "~step.call": Use<
     WithData<
-      I,
+      NoInfer<I>,
       Omit<AddOptions, "id" | "replace" | "transaction"> & CallStepOptions
     >,
     StepPromise<R>

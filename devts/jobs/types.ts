@@ -555,6 +555,7 @@ export interface Jobs<T, R, S = R, I = T> {
     options?:
       | { readonly includeHandled?: boolean; readonly includeOrphans?: boolean }
       | NonNullable<unknown>
+      | null
       | void,
   ): Promise<number>;
   /**
