@@ -221,6 +221,24 @@ Deno.test({
       await assertRejects(() => sql(url, "select from sixth.group_jobs"));
     });
 
+    await test.step("default privileges show that view only to readers of jobs", async () => {
+      await sql(
+        url,
+        `create role analyst; grant select on sixth.jobs to analyst;
+        alter default privileges in schema sixth grant select on tables to app, analyst, public`,
+      );
+      await sql(url, migrationSql("sixth"));
+      await sql(
+        url,
+        "grant usage on schema sixth to analyst; set role analyst; select from sixth.group_jobs",
+      );
+      await assertRejects(
+        () => sql(appUrl, "select from sixth.group_jobs"),
+        Error,
+        "permission denied",
+      );
+    });
+
     await test.step("an administrator upgrades a schema that the application owns", async () => {
       await sql(
         url,

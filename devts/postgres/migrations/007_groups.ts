@@ -20,5 +20,16 @@ create view group_jobs as${withGroup(STORED, "job->>'group'")}
   union all${
     withGroup(IN_OUTBOX, "options->>'group'")
   } where options->>'group' <> '';
+
+-- Default privileges must not show jobs to a role that cannot read "jobs".
+declare _reader name;
+begin
+  for _reader in select distinct case grantee when 0 then 'public' else pg_get_userbyid(grantee) end
+    from pg_class, aclexplode(relacl) where oid = 'group_jobs'::regclass and grantee <> relowner
+  loop
+    continue when has_table_privilege(_reader, 'jobs', 'select');
+    execute format('revoke all on group_jobs from %I', _reader);
+  end loop;
+end;
 `,
 };
