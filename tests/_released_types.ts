@@ -182,3 +182,11 @@ export function retryAfter(
 ): Promise<number> {
   return repair.then(mails.retryAll);
 }
+
+declare function withLogging<A extends unknown[], R>(
+  call: (...args: A) => R,
+): (...args: A) => R;
+/** An overload of `define.jobs` would lose the type of the data here. */
+export const loggedQueue: JobsDefinition<string, number> = withLogging(
+  define.jobs,
+)("a", (text: string) => text.length);

@@ -16,14 +16,17 @@ import {
   assertRejects,
   assertStringIncludes,
 } from "@std/assert";
-import { inspectorOf } from "../devts/inspect/cluster.ts";
-import { metricsOf } from "../devts/inspect/metrics.ts";
-import { readView, viewOf } from "../devts/inspect/view.ts";
+import {
+  inspectorOf,
+  metricsOf,
+  readView,
+  viewOf,
+} from "../devts/inspect/_internals.ts";
 import { Book, KEYS, VOTERS } from "../node/objects/tests/_servers.ts";
 import { flip, flipEach, tempFolder } from "../node/storage/_files.ts";
 import { Log } from "../node/tests/_support.ts";
-import { seededRandom } from "../routing/common/random.ts";
-import { fileServers } from "./harness/file_servers.ts";
+import { seededRandom } from "@devts/routing/testing";
+import { fileServers } from "./harness/_file_servers.ts";
 import { testSeeds } from "./harness/seeds.ts";
 
 const LINES = Array.from({ length: 20 }, (_, n) => 1_000 + n);

@@ -57,8 +57,11 @@ export interface FailedJob<T = unknown> {
   readonly error: string;
 }
 
-/** The options of `define.jobs` that depend on the data. The handler gets a `T`, and `add` takes an `I`. */
-export interface JobDataOptions<T, I = T> {
+/** All options of `define.jobs`. The handler gets a `T`, and `I` is the input of the schema. */
+export interface JobDataOptions<T, I = never> extends DefinedJobsOptions {
+  // In `Parameters<typeof define.jobs>`, both types are `unknown`. Each member must then suit any queue.
+  /** A Standard Schema for the data. `add` takes its input, refuses data that does not fit, and stores its output. */
+  readonly schema?: StandardSchema<I, T> | StandardSchema;
   /**
    * Returns the queue that gets a {@linkcode FailedJob} for each job that fails for good, but not for a cancelled one. It
    * is a function, because the file of that queue may load later.
@@ -66,31 +69,33 @@ export interface JobDataOptions<T, I = T> {
   readonly onFailed?: () => Definition<
     { readonly add: (data: FailedJob<NoInfer<T>>) => unknown }
   >;
-  /** Schedules by their names. A deploy without one of them ends it. */
+  /** Schedules by their names. A deploy without one of them ends it. Only `schema` checks their data. */
   readonly schedules?: Readonly<
     Record<
       string,
-      & { readonly cron: string }
-      & NoInfer<
-        undefined extends I ? Partial<ScheduleOptions<I>> : ScheduleOptions<I>
-      >
+      Partial<ScheduleOptions<unknown>> & { readonly cron: string }
     >
   >;
 }
 
+/** The arguments for the data of a job, or for the input of its schema. */
+export type WithJobData<T, I, Options> =
+  | WithData<T, Options>
+  | (I extends unknown ? WithData<NoInfer<I>, Options> : never);
+
 /** The result of `define.jobs`. `T` is the data of a job, `R` its result, and `I` the input of its schema. */
-export interface JobsDefinition<T, R = void, Env = unknown, I = T>
-  extends Definition<Jobs<T, R, R, I>, Env> {
-  // Without `NoInfer`, a wrapper of `define.jobs` would infer these options as its data.
+export interface JobsDefinition<T, R = void, Env = unknown, I = never>
+  extends Definition<Jobs<T, R, R, T | I>, Env> {
   /** The signature of `publish` for it. */
   readonly "~publish": Use<
-    WithData<NoInfer<I>, Omit<AddOptions, "transaction">>,
+    WithJobData<T, I, Omit<AddOptions, "transaction">>,
     void
   >;
   /** The signature of `step.call` for it. */
   readonly "~step.call": Use<
-    WithData<
-      NoInfer<I>,
+    WithJobData<
+      T,
+      I,
       Omit<AddOptions, "id" | "replace" | "transaction"> & CallStepOptions
     >,
     StepPromise<R>
@@ -105,21 +110,6 @@ export type DefinedJobContext<Env = unknown> =
 
 /** The part of `define` for queues. */
 export interface DefineJobs<Env> {
-  // Only overloads with equal type parameters give types to the parameters of a wrapper.
-  /** Defines a queue with a Standard Schema. `add` takes its input, refuses data that does not fit, and stores its output. */
-  jobs<T = void, R = void, I = T>(
-    name: string,
-    handler: (data: T, context: DefinedJobContext<Env>) => R | PromiseLike<R>,
-    options: DefinedJobsOptions & JobDataOptions<T, I> & {
-      readonly schema: StandardSchema<I, T>;
-    },
-  ): JobsDefinition<T, Stored<R>, Env, I>;
-  /** Defines a queue with its handler and its options, such as `onFailed` and `schedules`. */
-  jobs<T = void, R = void, _I = T>(
-    name: string,
-    handler: (data: T, context: DefinedJobContext<Env>) => R | PromiseLike<R>,
-    options: DefinedJobsOptions & JobDataOptions<T>,
-  ): JobsDefinition<T, Stored<R>, Env>;
   /**
    * Defines a queue with its handler. An attempt has a time limit of ten minutes by default.
    *
@@ -129,11 +119,11 @@ export interface DefineJobs<Env> {
    * console.log(await app.mails.result(await app.mails.add("ada"))); // prints sent to ada
    * ```
    */
-  jobs<T = void, R = void, _I = T>(
+  jobs<T = void, R = void, I = never>(
     name: string,
     handler: (data: T, context: DefinedJobContext<Env>) => R | PromiseLike<R>,
-    options?: DefinedJobsOptions,
-  ): JobsDefinition<T, Stored<R>, Env>;
+    options?: JobDataOptions<T, I>,
+  ): JobsDefinition<T, Stored<R>, Env, unknown extends I ? never : NoInfer<I>>;
 }
 
 interface AllOptions

@@ -85,11 +85,8 @@ Deno.test("add takes the input of the schema, and onFailed gets its output at ea
   );
   // @ts-expect-error The queue takes other data.
   define.jobs("other", (_: number) => {}, { onFailed: () => cleanup });
-  // @ts-expect-error The handler takes other data.
-  define.jobs("other", fail, { schedules: { a: { cron: "@daily", data: 1 } } });
   const app = mount(node, { imports, cleanup });
   await node.start();
-  // @ts-expect-error That is the output.
   await assertRejects(() => app.imports.add("1"));
   await app.imports.add(1, { id: "a" });
   await clock.advance(1_000);

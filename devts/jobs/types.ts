@@ -651,7 +651,7 @@ export interface Jobs<T, R, S = R, I = T> {
   schedule(
     name: string,
     cron: string,
-    ...options: undefined extends I ? [options?: Partial<ScheduleOptions<I>>]
+    ...options: undefined extends T ? [options?: Partial<ScheduleOptions<I>>]
       : [options: never]
   ): Promise<void>;
   /**

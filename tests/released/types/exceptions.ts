@@ -19,9 +19,10 @@ export interface Harmless {
 
 /** All such changes. */
 export const HARMLESS: readonly Harmless[] = [{
-  lines: /^Jobs(Definition)?\..*: was T, and is now (NoInfer<)?I>?$/,
+  lines:
+    /^Jobs(Definition)?\..*: (was T, and is now I|can now be I extends unknown \? .* : never)$/,
   reason:
-    "The new type parameter `I` is `T` unless a queue has the new option `schema`.",
+    "The new type parameter `I` adds nothing to `T` unless a queue has the new option `schema`.",
   tried:
     "Programs that infer the data from a queue, its definition or `add`, narrow and extend that type, wrap a generic queue, extend `Jobs`, and list queues of different data. All still compile.",
 }];
