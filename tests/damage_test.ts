@@ -6,7 +6,7 @@ import { inspect } from "@devts/devts/inspect";
 import { objects } from "@devts/devts/objects";
 import { map } from "@devts/devts/state";
 import { type Storage, StorageError } from "@devts/devts/storage";
-import { isDamage } from "../node/storage/damage.ts";
+import { isDamage } from "../node/objects/tests/_internals.ts";
 import { sqlite } from "@devts/devts/storage/sqlite";
 import {
   assert,

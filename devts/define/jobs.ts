@@ -123,7 +123,7 @@ export interface DefineJobs<Env> {
     name: string,
     handler: (data: T, context: DefinedJobContext<Env>) => R | PromiseLike<R>,
     options?: JobDataOptions<T, I>,
-  ): JobsDefinition<T, Stored<R>, Env, unknown extends I ? never : NoInfer<I>>;
+  ): JobsDefinition<T, Stored<R>, Env, NoInfer<unknown extends I ? never : I>>;
 }
 
 interface AllOptions

@@ -7,3 +7,4 @@ export { labelRulesOf } from "../labels/label_rules.ts";
 export { internalObjects } from "../objects.ts";
 export { KeyStore } from "../owner/store/key_store.ts";
 export { WriteNumbers } from "../replication/write_numbers.ts";
+export { isDamage } from "../../storage/damage.ts";
