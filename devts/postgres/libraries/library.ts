@@ -46,6 +46,8 @@ export interface Begun {
   hasSentOutside?(): boolean | undefined;
   /** Aborts at the library's own time limit for a transaction. */
   readonly expired?: AbortSignal;
+  /** `true` if the library rolls back at that limit by itself, without stopping the work. */
+  readonly expiresUnseen?: boolean;
   /** Closes the connection, so that its pool replaces it. */
   destroy?(): void;
 }

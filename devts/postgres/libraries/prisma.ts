@@ -46,8 +46,8 @@ export const PRISMA: Library = {
     poolOf: (self, request) => propertiesOf(request).transaction ? null : self,
   }),
   transact(database, body) {
-    let limit = NEVER;
-    const view = withoutTimeout(database, (time) => limit = time);
+    let taken: number | undefined;
+    const view = withoutTimeout(database, (time) => taken = time);
     return invoke(view, "$transaction", (transaction: Properties) => {
       const gate = new Gate();
       const query = queryIn(transaction);
@@ -61,6 +61,7 @@ export const PRISMA: Library = {
       // Prisma skips a statement, and resolves, if an earlier one of the same turn has failed.
       const probe = (): Promise<unknown> =>
         query(FAIL).then(() => Promise.reject(endedError()));
+      const limit = taken ?? NEVER;
       const expiry = new AbortController();
       // As in Prisma, this is real time, also in a test with a virtual clock.
       const timer = setTimeout(
@@ -68,7 +69,14 @@ export const PRISMA: Library = {
         limit,
       )
         .unref();
-      return body({ given, gate, query, probe, expired: expiry.signal })
+      return body({
+        given,
+        gate,
+        query,
+        probe,
+        expired: expiry.signal,
+        expiresUnseen: taken === undefined,
+      })
         .finally(() => clearTimeout(timer));
     });
   },
@@ -100,8 +108,9 @@ function withoutTimeout(
       const given = at(call, "options");
       const limit = given.timeout ??
         at(database, "_engineConfig", "transactionOptions").timeout;
-      if (typeof limit === "number") onLimit(Math.min(limit, NEVER));
-      const options = { ...given, timeout: NEVER };
+      const isKnown = typeof limit === "number";
+      if (isKnown) onLimit(Math.min(limit, NEVER));
+      const options = isKnown ? { ...given, timeout: NEVER } : given;
       return invoke(database, "_transactionWithCallback", { ...call, options });
     },
   });

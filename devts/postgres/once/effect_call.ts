@@ -37,6 +37,7 @@ import {
   warnOfSilence,
   warnOfSize,
   warnOfSubclass,
+  warnOfTimeout,
   warnOfUnmarked,
   warnOfWrapper,
 } from "./effect_warnings.ts";
@@ -234,6 +235,7 @@ export class EffectCall {
           endWait();
           turns.begun(one);
           if (begun.hidesBegin) warnOfSubclass(node);
+          if (begun.expiresUnseen) warnOfTimeout(node);
           if (begun.isExclusive) {
             cancelWarning();
             cancelWarning = node.clock.after(

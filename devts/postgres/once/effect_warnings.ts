@@ -130,6 +130,14 @@ export function warnOfWrapper(node: BackendContext): void {
   );
 }
 
+export function warnOfTimeout(node: BackendContext): void {
+  warn(
+    node,
+    "timeout",
+    "once() cannot enforce the timeout of this Prisma client, so a nested write that exceeds it can commit a part of its rows. Pass a client whose $transaction is neither bound nor overridden, in a version that the manual lists",
+  );
+}
+
 export function warnOfSpare(node: BackendContext, error: unknown): void {
   warn(
     node,

@@ -1,5 +1,10 @@
 /** Mistakes of an application, defaults of its libraries and moves of its database give no wrong data. */
-import { assertEquals, assertMatch, assertRejects } from "@std/assert";
+import {
+  assertEquals,
+  assertMatch,
+  assertNotMatch,
+  assertRejects,
+} from "@std/assert";
 import { PrismaPg } from "@prisma/adapter-pg";
 import { PrismaClientKnownRequestError } from "@prisma/client/runtime/client";
 import { drizzle } from "drizzle-orm/node-postgres";
@@ -222,20 +227,6 @@ Deno.test({
       assertMatch(trial.warnings.join(), /has sent a ROLLBACK/);
     });
 
-    await test.step("a subclass of Prisma's client keeps its private fields", async () => {
-      class Patient extends PrismaClient {
-        readonly #options = { timeout: 60_000 };
-        override $transaction(work: unknown): Promise<unknown> {
-          return super.$transaction(work, this.#options);
-        }
-      }
-      const db = stack.adopt(
-        new Patient({ adapter: new PrismaPg({ connectionString: url }) }),
-        (one) => one.$disconnect(),
-      );
-      assertEquals(await trial.job((once) => once(db, () => 1)).result, 1);
-    });
-
     await test.step("query builders that never ran are refused", async () => {
       const kysely = new Kysely<{ sales: { item: string } }>({
         dialect: new PostgresDialect({ pool }),
@@ -295,6 +286,23 @@ Deno.test({
       }
       await prisma.$disconnect();
       assertEquals(await trial.sql("select from part"), []);
+    });
+
+    await test.step("a subclass of Prisma's client keeps its private fields, and gets a warning", async () => {
+      class Patient extends PrismaClient {
+        readonly #options = { timeout: 60_000 };
+        override $transaction(work: unknown): Promise<unknown> {
+          return super.$transaction(work, this.#options);
+        }
+      }
+      const db = stack.adopt(
+        new Patient({ adapter: new PrismaPg({ connectionString: url }) }),
+        (one) => one.$disconnect(),
+      );
+      const warning = /cannot enforce the timeout/;
+      assertNotMatch(trial.warnings.join(), warning);
+      assertEquals(await trial.job((once) => once(db, () => 1)).result, 1);
+      assertMatch(trial.warnings.join(), warning);
     });
   },
 });
