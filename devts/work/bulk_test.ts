@@ -61,6 +61,15 @@ Deno.test("a bulk change works as a callback", async () => {
   }
 });
 
+Deno.test("pause warns of a filter, and pauses the whole queue", async () => {
+  await using lab = new Lab();
+  await lab.deploy(() => {});
+  const queue = lab.use("mails", jobs());
+  await call(queue, "pause", { group: "a" });
+  assertEquals((await queue.stats()).paused, true);
+  assertMatch(lab.log.of("warn").join(), /pause "mails" by `group`/);
+});
+
 Deno.test("a read and a doubtful argument warn once", async () => {
   await using lab = new Lab();
   const flow = await lab.deploy(() => {});

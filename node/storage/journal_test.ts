@@ -5,7 +5,7 @@ import { JournaledTable } from "./journal.ts";
 import { type RandomAccessTable, withRandomReads } from "./random_reads.ts";
 import { compareText } from "./sorted_rows.ts";
 import { memoryStorage } from "./memory.ts";
-import type { StoredRow } from "./types.ts";
+import { StorageError, type StoredRow } from "./types.ts";
 
 const IDENTITY = { cluster: "test", name: "rows" };
 
@@ -92,6 +92,29 @@ Deno.test("JournaledTable has no row of a commit that has failed", async () => {
   const again = await JournaledTable.open(inner, new VirtualClock());
   assertEquals(await allOf(again), [one, two]);
   await again.close();
+});
+
+Deno.test("JournaledTable carries at most 64 MiB that a damaged table refuses", async () => {
+  const inner = await withRandomReads(await memoryStorage().open(IDENTITY));
+  const table = await JournaledTable.open({
+    get: (keys) => inner.get(keys),
+    list: (prefix, after) => inner.list(prefix, after),
+    commit: (rows) =>
+      rows.some(({ key }) => key.startsWith("r"))
+        ? Promise.reject(new StorageError("malformed", "damaged"))
+        : inner.commit(rows),
+    close: () => inner.close(),
+  }, new VirtualClock());
+  const value = new Uint8Array(33 * 2 ** 20);
+  await table.commit([{ key: "r1", value }]);
+  await table.commit([{ key: "r2", value }]);
+  await assertRejects(() => table.commit([{ key: "r3", value }]), StorageError);
+  const found = await table.get(["r1", "r2", "r3"]);
+  assertEquals(found.map((one) => one?.length), [
+    value.length,
+    value.length,
+    undefined,
+  ]);
 });
 
 Deno.test("JournaledTable reads again after a checkpoint", async () => {
