@@ -241,6 +241,28 @@ Deno.test({
     );
 
     await step(
+      "removeAll rejects if a full queue keeps it from the jobs of a group",
+      async (shop) => {
+        const { mails } = await shop.serve({ maxJobs: 1, fair: true });
+        await mails.add("first", { group: "a" });
+        await shop.commit((transaction) =>
+          mails.add("second", { group: "b", transaction })
+        );
+        await assertRejects(
+          () => mails.removeAll("ready", { group: "b" }),
+          JobError,
+          "wait in the outbox",
+        );
+        assertEquals([
+          await mails.removeAll("delayed", { group: "b" }),
+          await mails.removeAll("waiting", { group: "b", olderThan: 60_000 }),
+          await mails.removeAll("waiting", { group: "a" }),
+          await mails.removeAll("waiting", { group: "b" }),
+        ], [0, 0, 1, 1]);
+      },
+    );
+
+    await step(
       "a committed job for which the queue has no room counts as added",
       async (shop) => {
         const { mails } = await shop.serve({ maxJobs: 2 });

@@ -437,8 +437,13 @@ export class QueueControl<T, R> {
           after = step.after;
           // The step may have made room for jobs of the outbox.
           if (step.hasMore || isBlocked && step.count > 0) return true;
-          const isMissed = isBlocked && group && WAITING.includes(filter) &&
-            await this.#outbox?.hasGroup(group);
+          // The age of a job counts from its arrival in the queue.
+          const isMissed = isBlocked && group && olderThan === 0 &&
+            WAITING.includes(filter) &&
+            await this.#outbox?.some((job) =>
+              job.group === group &&
+              filter !== (job.delay > 0 ? "ready" : "delayed")
+            );
           if (!isMissed) return false;
           throw new JobError(
             this.name,
