@@ -8,6 +8,7 @@ import { isThenable } from "../../../common/callbacks.ts";
 import { freeze } from "../../../common/freeze.ts";
 import { decodeExact, encodeExact } from "../../../wire/exact_data.ts";
 import { SortedKeys } from "../../../common/sorted_keys.ts";
+import { warnOnce } from "../../../common/warnings.ts";
 import type { Logger } from "../../../types.ts";
 import type { ColdRows } from "../../cold/cold_rows.ts";
 import { DATA, type Row, type RowChanges } from "../../wire/replica.ts";
@@ -422,7 +423,15 @@ export class KeyStore implements Store {
     ]);
   }
 
-  clear(): void {
+  clear(prefix?: unknown): void {
+    const { logger } = this.#context;
+    if (logger && prefix && typeof prefix === "string") {
+      warnOnce(
+        { logger },
+        "clear",
+        `store.clear() takes no prefix, so it deletes all rows of ${this.#object.title}. To keep some, call store.delete() for each of the others`,
+      );
+    }
     this.undo.keep();
     this.cold?.checkWhole("");
     for (const name of [...this.#rows.keys()]) {

@@ -1,6 +1,7 @@
-import { assertEquals, assertThrows } from "@std/assert";
+import { assertEquals, assertMatch, assertThrows } from "@std/assert";
 import type { Codec } from "@devts/protocol";
 import { msgpackr } from "@devts/protocol/msgpackr";
+import { Log } from "../../../tests/_support.ts";
 import { KeyStore, type RowRange } from "./key_store.ts";
 import { WriteNumbers } from "../../replication/write_numbers.ts";
 
@@ -30,6 +31,21 @@ Deno.test("KeyStore refuses rows above 1 GiB in total, but still replaces and de
   store.delete("1");
   store.set("more", 3);
   assertEquals([store.get("0"), store.get("more")], [2, 3]);
+});
+
+Deno.test("KeyStore warns that clear ignores a prefix", () => {
+  const logger = new Log();
+  const numbers = new WriteNumbers(1, { now: 0 });
+  const store = new KeyStore(ROOM, {
+    codec: msgpackr(),
+    maxRow: 100,
+    numbers,
+    logger,
+  });
+  store.set("name", 1);
+  store.clear("item/");
+  assertEquals(store.get("name"), undefined);
+  assertMatch(logger.of("warn").join(), /all rows of Room "lobby"/);
 });
 
 Deno.test("KeyStore returns each range in order, after any changes", () => {
