@@ -5,7 +5,11 @@ import { createNode } from "@devts/devts";
 import { inspect } from "@devts/devts/inspect";
 import { objects } from "@devts/devts/objects";
 import { map } from "@devts/devts/state";
-import { type Storage, StorageError } from "@devts/devts/storage";
+import {
+  memoryStorage,
+  type Storage,
+  StorageError,
+} from "@devts/devts/storage";
 import { isDamage } from "../node/objects/tests/_internals.ts";
 import { sqlite } from "@devts/devts/storage/sqlite";
 import {
@@ -174,6 +178,32 @@ Deno.test("the error of a call names the damaged file", async () => {
   assertStringIncludes(logger.of("warn").join(), "shop.db is damaged");
 });
 
+Deno.test("a call outlasts a malformed answer of another storage", async () => {
+  const inner = memoryStorage();
+  let reads = 0;
+  const storage: Storage = {
+    async open(...args) {
+      const table = await inner.open(...args);
+      const list = table.list?.bind(table);
+      assert(list);
+      table.list = (prefix, after) =>
+        prefix.includes("one") && reads++ === 0
+          ? Promise.reject(new StorageError("malformed", "a cut response"))
+          : list(prefix, after);
+      return table;
+    },
+  };
+  {
+    await using node = createNode({ cluster: "shop", storage: inner });
+    await node.use("books", objects(Book)).get("one").write(1_001);
+  }
+  await using node = createNode({ cluster: "shop", storage, logLevel: "none" });
+  assertEquals(await node.use("books", objects(Book)).get("one").lines(), [
+    1_001,
+  ]);
+  assert(reads > 1);
+});
+
 Deno.test("lost commits show in the log, the metrics and the dashboard, and need acceptLoss once", async () => {
   using folder = tempFolder();
   const [first, path] = [`${folder.path}/first.db`, `${folder.path}/shop.db`];
@@ -210,9 +240,9 @@ Deno.test("lost commits show in the log, the metrics and the dashboard, and need
     const logger = new Log();
     await using node = createNode({ cluster: "shop", logger, acceptLoss });
     const storage: Storage = {
-      open(identity) {
-        assertEquals(Object.keys(identity), ["cluster", "name"]);
-        return sqlite(path).open({ ...identity }, logger);
+      open(identity, given) {
+        assertEquals(Reflect.ownKeys(identity), ["cluster", "name"]);
+        return sqlite(path).open({ ...identity }, given);
       },
     };
     const cart = node.use("cart", map<number>({ storage }));

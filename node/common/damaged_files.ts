@@ -1,16 +1,13 @@
-/** What a node and its files tell each other about damage. */
-import type { StorageLogger } from "../storage/types.ts";
-
 /**
- * Marks the identity of a table whose file may open although its log has lost commits. A symbol passes through a storage
- * that wraps ours, but stays out of the JSON by which a storage of the application may name its tables.
+ * What a node and its files tell each other about damage. Of its node, `Storage.open` gets only a logger, which also
+ * passes through a storage of the application that wraps ours.
  */
-export const ACCEPT_LOSS: unique symbol = Symbol.for(
-  "devts.storage.acceptLoss",
-);
+import type { StorageLogger } from "../storage/types.ts";
 
 /** A node, as its files see it. */
 export interface FileUser {
+  /** `true` if a file may open although its log has lost commits. */
+  readonly acceptLoss: boolean;
   /** For the path of each damaged file, a sentence with the first finding and the remedy. */
   readonly damagedFiles: Map<string, string>;
 }

@@ -11,7 +11,6 @@ import { stringUpTo } from "../common/shapes.ts";
 import { processName } from "../behaviours/process_names.ts";
 import type { Scope } from "../behaviours/scope.ts";
 import { hasInternals, internalsOf } from "../behaviours/scope_internals.ts";
-import { openTable } from "../behaviours/tables.ts";
 import { setBounded } from "../common/bounded.ts";
 import { propertiesOf } from "../common/properties.ts";
 import type { Storage, StoredTable } from "../storage/types.ts";
@@ -124,8 +123,12 @@ class CopyCheck {
 
   async #open(storage: Storage): Promise<void> {
     const scope = this.#scope;
+    const { cluster, logger } = scope;
     const process = processName(scope);
-    const table = this.#table = await openTable(scope, storage, SERVICE);
+    const table = this.#table = await storage.open(
+      { cluster, name: SERVICE },
+      logger,
+    );
     const [row] = (await Array.fromAsync(table.read())).flat();
     const reader = row?.value ? new Reader(row.value) : null;
     const origin = reader?.text() ?? process;

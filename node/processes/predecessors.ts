@@ -1,6 +1,5 @@
 /** Only one process at a time can have a storage of its own open. So all that had it before have exited. */
 import type { Scope } from "../behaviours/scope.ts";
-import { openTable } from "../behaviours/tables.ts";
 import { reasonOf } from "../errors.ts";
 import type { Storage } from "../storage/types.ts";
 
@@ -9,13 +8,13 @@ const KEPT = 20;
 
 /** Records a process in a storage, and returns those that had it before. Never rejects. */
 export async function readPredecessors(
-  scope: Pick<Scope, "cluster" | "name" | "logger">,
+  { cluster, name, logger }: Pick<Scope, "cluster" | "name" | "logger">,
   storage: Storage,
   self: string,
 ): Promise<string[]> {
   const before: string[] = [];
   try {
-    const table = await openTable(scope, storage);
+    const table = await storage.open({ cluster, name }, logger);
     try {
       for await (const rows of table.read()) {
         for (const { key } of rows) if (key !== self) before.push(key);
@@ -30,7 +29,7 @@ export async function readPredecessors(
     }
   } catch (error) {
     // The features report what is wrong with their storage.
-    scope.logger.debug(`cannot record this process: ${reasonOf(error)}`);
+    logger.debug(`cannot record this process: ${reasonOf(error)}`);
   }
   return before;
 }

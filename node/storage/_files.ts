@@ -2,6 +2,7 @@
 import fs from "node:fs";
 import { tmpdir } from "node:os";
 import { packRows, unpackRows } from "./packed.ts";
+import { DAMAGED_KEYS } from "./damage.ts";
 import {
   failedTablesIn,
   type Question,
@@ -38,7 +39,9 @@ export function inThread(path: string): Storage & Disposable {
   const ask = async (question: Question): Promise<Uint8Array<ArrayBuffer>> => {
     const answer = await database.answer(question);
     if ("rows" in answer) return answer.rows ?? new Uint8Array(0);
-    throw new StorageError(answer.failure, answer.message);
+    const error = new StorageError(answer.failure, answer.message);
+    if (answer.key !== undefined) DAMAGED_KEYS.set(error, answer.key);
+    throw error;
   };
   return {
     async open({ cluster, name }) {

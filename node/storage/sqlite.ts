@@ -4,7 +4,7 @@
  * @module
  */
 import { CallSite, see } from "../common/call_sites.ts";
-import { ACCEPT_LOSS, reportDamage } from "../common/damaged_files.ts";
+import { FILE_USERS, reportDamage } from "../common/damaged_files.ts";
 import { WatchedPromise } from "../common/watched_promise.ts";
 import { reasonOf } from "../errors.ts";
 import { withBackwardList } from "./backward_lists.ts";
@@ -208,7 +208,7 @@ class SqliteFile implements Catalog {
     let followsExit: boolean;
     try {
       const path = this.#path;
-      const acceptLoss = ACCEPT_LOSS in identity;
+      const acceptLoss = Boolean(logger && FILE_USERS.get(logger)?.acceptLoss);
       const flags = await this.#ask(
         { op: "open", path, cluster, name, acceptLoss },
         "open",

@@ -3,7 +3,6 @@
  * also writes them to its disk if they stay, as all servers may exit before the queue recovers.
  */
 import type { Scope } from "@devts/node";
-import { openTable } from "@devts/node/internal";
 import type { Storage, StoredRow, StoredTable } from "@devts/node/storage";
 import type { Result, Task } from "../messages.ts";
 
@@ -96,8 +95,9 @@ export class KeptResults {
   }
 
   async #open(storage: Storage): Promise<void> {
-    const scope = this.#scope;
-    const table = await openTable(scope, storage, `${scope.name}/results`);
+    const { cluster, name, logger } = this.#scope;
+    const identity = { cluster, name: `${name}/results` };
+    const table = await storage.open(identity, logger);
     this.#table = table;
     const values = new Map<string, Uint8Array>();
     for await (const rows of table.read()) {

@@ -4,7 +4,6 @@ import { LastingProblem } from "../../behaviours/lasting_problem.ts";
 import { listed } from "../../common/options.ts";
 import { internalsOf } from "../../behaviours/scope_internals.ts";
 import type { Scope } from "../../behaviours/scope.ts";
-import { openTable } from "../../behaviours/tables.ts";
 import { RequestError } from "../../errors.ts";
 import { Packer, unpack, type Wire } from "../../wire/carried_bytes.ts";
 import type { Storage, StoredTable } from "../../storage/types.ts";
@@ -40,7 +39,7 @@ export function voterRegisters(
     readonly counters: Counts;
   },
 ): VoterRegisters {
-  const { id, name, codec, clock, wallClock, random } = scope;
+  const { id, cluster, name, codec, clock, wallClock, random } = scope;
   const internals = internalsOf(scope);
   const isPrivate = name.endsWith(`/${PRIVATE_VOTERS}`);
   const packer = new Packer(codec);
@@ -53,9 +52,8 @@ export function voterRegisters(
   const usedAt = internals.callsOf("use").line();
   const check = copyCheckOf(scope);
   const open = (): Promise<StoredTable> =>
-    storage
-      ? openTable(scope, storage)
-      : Promise.reject(new TypeError("There is no storage"));
+    storage?.open({ cluster, name }, scope.logger) ??
+      Promise.reject(new TypeError("There is no storage"));
   const registers = new VoterRegisters({
     id,
     voters,

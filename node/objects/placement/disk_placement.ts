@@ -10,7 +10,6 @@ import {
   writeJson,
 } from "../labels/label_messages.ts";
 import { LastingProblem } from "../../behaviours/lasting_problem.ts";
-import { openTable } from "../../behaviours/tables.ts";
 import { majorityHas } from "../../common/majority.ts";
 import { copyCheckOf } from "../../coordination/copy_check.ts";
 import type { Whereabouts } from "../../coordination/snapshot_service.ts";
@@ -142,11 +141,11 @@ export class DiskPlacement implements Placement {
   /** Opens the disk. */
   static async open(context: DiskPlacementContext): Promise<DiskPlacement> {
     const { scope, storage, times, onPromise } = context;
-    const { clock, random, signal } = scope;
+    const { cluster, name, logger, clock, random, signal } = scope;
     const check = copyCheckOf(scope);
     let table: StoredTable | undefined;
     try {
-      table = await openTable(scope, storage);
+      table = await storage.open({ cluster, name }, logger);
       const disk = await DiskReplica.open({
         clock,
         random,

@@ -11,7 +11,7 @@ import { pause } from "@devts/routing/clock";
 import { setBounded } from "../../common/bounded.ts";
 import { nextTurn } from "../../common/turns.ts";
 import { backwardListOf } from "../../storage/backward_lists.ts";
-import { isDamage } from "../../storage/damage.ts";
+import { DAMAGED_KEYS, isDamage } from "../../storage/damage.ts";
 import { JournaledTable } from "../../storage/journal.ts";
 import { MemoryTable } from "../../storage/memory.ts";
 import type { RandomAccessTable } from "../../storage/random_reads.ts";
@@ -695,7 +695,8 @@ export class DiskReplica implements ComparableReplica {
     if (refusal !== undefined) return refusal;
     if (key !== undefined) this.#damaged.delete(key);
     return await read().catch((error) => {
-      if (key !== undefined && isDamage(error)) {
+      // Only a wrong checksum is known to last.
+      if (key !== undefined && isDamage(error) && DAMAGED_KEYS.has(error)) {
         setBounded(this.#damaged, key, error, MAX_DAMAGED);
       }
       return this.#failedToRead(error);

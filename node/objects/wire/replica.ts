@@ -155,7 +155,7 @@ export interface Replica {
   ageOfLease?(term: Term): number;
   /** Resolves to true if a sealed partition has no keys, and to false in doubt. Many questions cost as much as one. */
   isEmpty?(term: Term): Promise<boolean>;
-  /** Returns the error if the last read of the head or the rows of a key has found damage. This never travels. */
+  /** Returns the error if the last read of the head or the rows of a key has found a wrong checksum. This never travels. */
   damageOf?(key: string): Error | undefined;
   /** Returns the head of a key. */
   head(term: Term, key: string): Promise<Answer<Head>>;

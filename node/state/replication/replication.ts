@@ -14,7 +14,6 @@ import { optionOf } from "../../common/former_names.ts";
 import { VOLATILE } from "../../storage/volatile.ts";
 import { hasInternals, internalsOf } from "../../behaviours/scope_internals.ts";
 import type { Scope } from "../../behaviours/scope.ts";
-import { openTable } from "../../behaviours/tables.ts";
 import { reasonOf, RequestError, SenderForbiddenError } from "../../errors.ts";
 import { AntiEntropy } from "./anti_entropy.ts";
 import { CatchUp } from "./catch_up.ts";
@@ -601,14 +600,14 @@ export class Replication {
 
   #persist({ storage }: StateOptions): Persistence | null {
     if (!storage) return null;
-    const { clock, codec } = this.#scope;
+    const { cluster, name, logger, clock, codec } = this.#scope;
     this.#gate.isLoading = true;
     this.store.entries.tracksDirty = true;
     const persistence = new Persistence({
       store: this.store,
       codec,
       clock,
-      open: () => openTable(this.#scope, storage),
+      open: () => storage.open({ cluster, name }, logger),
       alone: (work) => this.#catchUp.alone(work),
       restored: () => this.#restored(),
       durable: () => this.#stored(),
