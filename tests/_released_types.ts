@@ -171,6 +171,19 @@ export function queueOf<T>(
   return define.jobs("queue", handler, options);
 }
 
+export function withoutData(
+  options: Parameters<typeof define.jobs>[2],
+): JobsDefinition<void> {
+  const queue = define.jobs("queue", () => {}, options);
+  return queue;
+}
+
+declare function watched<T, R>(
+  queue: JobsDefinition<T, R>,
+): JobsDefinition<T, R>;
+export const watchedJobs: typeof define.jobs = (name, handler, options) =>
+  watched(define.jobs(name, handler, options));
+
 export function delayed<T, R>(queue: Jobs<T, R>): Jobs<T, R> {
   return { ...queue, add: (data) => queue.add(data, { delay: 1_000 }) };
 }

@@ -1,6 +1,6 @@
 /** `define.jobs`: a queue with its handler. */
 import type { StandardSchema } from "@devts/node";
-import { isSchema, type OptionNames, propertiesOf } from "@devts/node/internal";
+import { type OptionNames, propertiesOf } from "@devts/node/internal";
 import { jobsWith } from "../jobs/jobs.ts";
 import { type DefinedRules, OPTIONS, rulesOf } from "../jobs/options.ts";
 import { SIZES } from "../jobs/owner/sizes.ts";
@@ -13,7 +13,7 @@ import type {
   ScheduleOptions,
   WorkOptions,
 } from "../jobs/types.ts";
-import { checkCount } from "../work/attempts/checks.ts";
+import { checkCount, checkSchema } from "../work/attempts/checks.ts";
 import type { CallStepOptions, Stored } from "../workflows/types.ts";
 import { withContext } from "./context.ts";
 import {
@@ -57,17 +57,14 @@ export interface FailedJob<T = unknown> {
   readonly error: string;
 }
 
-/** All options of `define.jobs`. The handler gets a `T`, and `I` is the input of the schema. */
-export interface JobDataOptions<T, I = never> extends DefinedJobsOptions {
-  // In `Parameters<typeof define.jobs>`, both types are `unknown`. Each member must then suit any queue.
-  /** A Standard Schema for the data. `add` takes its input, refuses data that does not fit, and stores its output. */
-  readonly schema?: StandardSchema<I, T> | StandardSchema;
+/** The options of `define.jobs` besides `schema`. The handler gets a `T`. */
+export interface JobDataOptions<T> extends DefinedJobsOptions {
   /**
    * Returns the queue that gets a {@linkcode FailedJob} for each job that fails for good, but not for a cancelled one. It
    * is a function, because the file of that queue may load later.
    */
   readonly onFailed?: () => Definition<
-    { readonly add: (data: FailedJob<NoInfer<T>>) => unknown }
+    { readonly add: (data: FailedJob<T>) => unknown }
   >;
   /** Schedules by their names. A deploy without one of them ends it. Only `schema` checks their data. */
   readonly schedules?: Readonly<
@@ -81,7 +78,8 @@ export interface JobDataOptions<T, I = never> extends DefinedJobsOptions {
 /** The arguments for the data of a job, or for the input of its schema. */
 export type WithJobData<T, I, Options> =
   | WithData<T, Options>
-  | (I extends unknown ? WithData<NoInfer<I>, Options> : never);
+  // With `infer`, a queue with a schema also fits a type that leaves `I` out.
+  | (I extends infer Input ? WithData<Input, Options> : never);
 
 /** The result of `define.jobs`. `T` is the data of a job, `R` its result, and `I` the input of its schema. */
 export interface JobsDefinition<T, R = void, Env = unknown, I = never>
@@ -122,13 +120,17 @@ export interface DefineJobs<Env> {
   jobs<T = void, R = void, I = never>(
     name: string,
     handler: (data: T, context: DefinedJobContext<Env>) => R | PromiseLike<R>,
-    options?: JobDataOptions<T, I>,
+    options?: JobDataOptions<NoInfer<T>> & {
+      // In `Parameters<typeof define.jobs>`, `T` is `unknown`. Such options must suit any queue, and not change its type.
+      /** A Standard Schema for the data. `add` takes its input, refuses data that does not fit, and stores its output. */
+      readonly schema?: unknown extends T ? { readonly "~standard": object }
+        : { readonly "~standard": Partial<StandardSchema<I, T>["~standard"]> };
+    },
   ): JobsDefinition<T, Stored<R>, Env, NoInfer<unknown extends I ? never : I>>;
 }
 
-interface AllOptions
-  extends DefinedJobsOptions, Omit<DefinedRules, "onFailed"> {
-  readonly onFailed?: () => Definition;
+interface AllOptions extends JobDataOptions<never> {
+  readonly schema?: unknown;
 }
 
 const NAMES: OptionNames<AllOptions> = {
@@ -157,7 +159,8 @@ export const defineJobs: DefineJobs<unknown>["jobs"] = <D extends Definition>(
     ...others
   } = options;
   checkCount(`Cannot define "${name}": perNode`, perNode, 1);
-  checkDataOptions(`Cannot define "${name}": `, schema, schedules);
+  checkSchema(`Cannot define "${name}": `, schema);
+  checkSchedules(`Cannot define "${name}": `, schedules);
   if (onFailed !== undefined) {
     checkCode(name, onFailed, "`onFailed: () => queue`");
   }
@@ -185,17 +188,8 @@ export const defineJobs: DefineJobs<unknown>["jobs"] = <D extends Definition>(
   });
 };
 
-/** @throws {TypeError} If one of these options has the wrong shape. `mount` checks the fields of each schedule. */
-function checkDataOptions(
-  what: string,
-  schema: unknown,
-  schedules: unknown,
-): void {
-  if (schema !== undefined && !isSchema(schema)) {
-    throw new TypeError(
-      `${what}schema must be a Standard Schema, as those of Zod, Valibot and ArkType are`,
-    );
-  }
+/** @throws {TypeError} If the option has the wrong shape. `mount` checks the fields of each schedule. */
+function checkSchedules(what: string, schedules: unknown): void {
   const isByName = typeof schedules === "object" && schedules !== null &&
     !(Symbol.iterator in schedules) &&
     Object.values(schedules).every((one) => "cron" in propertiesOf(one));

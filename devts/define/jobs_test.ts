@@ -83,6 +83,8 @@ Deno.test("add takes the input of the schema, and onFailed gets its output at ea
     "cleanup",
     ({ id, data }: FailedJob<string>) => void seen.push([id, data]),
   );
+  // @ts-expect-error The handler takes other data.
+  define.jobs("other", (_: number) => {}, { schema: z.string() });
   // @ts-expect-error The queue takes other data.
   define.jobs("other", (_: number) => {}, { onFailed: () => cleanup });
   const app = mount(node, { imports, cleanup });

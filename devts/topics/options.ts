@@ -1,10 +1,11 @@
 /** Checks the options of `topic()` and of its methods. In each function, `what` starts the message of an error. */
-import { isSchema, type OptionNames } from "@devts/node/internal";
+import type { OptionNames } from "@devts/node/internal";
 import { OBJECTS_OPTIONS } from "@devts/node/objects/internal";
 import {
   checkChoice,
   checkCount,
   checkNumber,
+  checkSchema,
   MAX_DELAY,
   shown,
 } from "../work/attempts/checks.ts";
@@ -128,11 +129,7 @@ export function rulesOf(
     checkNumber(`${what}maxBytes`, maxBytes, 2 ** 20, 2 ** 38, " of bytes");
   }
   checkNumber(`${what}lease`, lease, 1_000, MAX_LEASE, " of ms");
-  if (schema !== undefined && !isSchema(schema)) {
-    throw new TypeError(
-      `${what}schema must be a Standard Schema, as those of Zod, Valibot and ArkType are`,
-    );
-  }
+  checkSchema(what, schema);
   const limits = {
     ...maxAge !== undefined && { maxAge: Math.min(maxAge, MAX_DELAY) },
     ...maxBytes !== undefined && { maxBytes },

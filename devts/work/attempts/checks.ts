@@ -1,6 +1,7 @@
 /** Checks the arguments of jobs, topics and workflows. In each function, `what` starts the message of an error. */
-import type { Logger } from "@devts/node";
+import type { Logger, StandardSchema } from "@devts/node";
 import {
+  isSchema,
   type Properties,
   propertiesOf,
   quoted,
@@ -126,4 +127,16 @@ export function shown(value: unknown): string {
   return typeof value === "object" && value !== null
     ? "an object"
     : String(value);
+}
+
+/** @throws {TypeError} If the option `schema` is set to something else than a Standard Schema. */
+export function checkSchema(
+  what: string,
+  schema: unknown,
+): asserts schema is StandardSchema | undefined {
+  if (schema !== undefined && !isSchema(schema)) {
+    throw new TypeError(
+      `${what}schema must be a Standard Schema, as those of Zod, Valibot and ArkType are`,
+    );
+  }
 }
