@@ -1,5 +1,5 @@
 /** `onFailed` and `schedules` through failovers and deploys. Each rule has a planted fault. */
-import { assert, assertEquals, assertRejects } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { seededRandom } from "@devts/routing/testing";
 import { testSeeds } from "../../../tests/harness/seeds.ts";
 import type { FailedJob } from "../../define/mod.ts";
@@ -21,8 +21,15 @@ interface Server {
 
 /** Nodes with two long queues. */
 class Scene extends DatabaseCluster {
-  constructor(readonly create: typeof jobsWith, seed = 1) {
-    super({ jobsWith: create, sizes: TINY }, {}, { seed });
+  constructor(
+    readonly create: typeof jobsWith,
+    seed = 1,
+    wallClock?: () => number,
+  ) {
+    super({ jobsWith: create, sizes: TINY }, {}, {
+      seed,
+      ...wallClock && { wallClock },
+    });
   }
 
   async start(defined: DefinedRules, isCallOnly = false): Promise<Server> {
@@ -189,7 +196,7 @@ testRule("a deploy leaves the schedules of schedule() alone", deployAtRandom, {
 });
 testRule("a declared schedule keeps its next time", deployAtRandom, {
   file: "schedule.ts",
-  code: "isSame && before",
+  code: "isDue || isSame && before",
   fault: "isSame && before && !before.isDeclared",
 });
 
@@ -199,6 +206,22 @@ testRule("a declared schedule runs without any call", async (create) => {
   await scene.clock.pass(5 * MINUTE);
   await scene.assertEachMinute(server, "a");
 }, { file: "queue.ts", code: "own.declared?.size", fault: "false" });
+
+Deno.test("the log names a declared schedule that jobs() keeps, or that a deploy ends", async () => {
+  const scene = new Scene(jobsWith);
+  for (
+    const [defined, names] of [
+      [{ schedules: { a: { cron: EACH_MINUTE } } }, "a"],
+      [{}, "a"],
+      [{ schedules: {} }, ""],
+    ] as const
+  ) {
+    const server = await scene.start(defined);
+    assertEquals(await scene.names(server), names);
+    await server.close();
+  }
+  assertMatch(scene.log.of("warn").join(), /"a" goes on.*"a", so it has ended/);
+});
 
 for (const isRolling of [true, false]) {
   testRule(
@@ -232,11 +255,37 @@ for (const isRolling of [true, false]) {
     },
     {
       file: "schedule.ts",
-      code: isRolling ? "atStart.get(name) ?? " : " ?? this.#ended.get(name)",
-      fault: "",
+      ...isRolling
+        ? { code: "atStart.get(name) ?? (", fault: "null && (" }
+        : { code: " ?? this.#ended.get(name)", fault: "" },
     },
   );
 }
+
+async function rollBackLate(create: typeof jobsWith): Promise<void> {
+  let now = Date.UTC(2030, 1);
+  const scene = new Scene(create, 1, () => now);
+  const yearly = { cron: "@yearly" };
+  const declaring = await scene.start({ schedules: { a: yearly, b: yearly } });
+  await scene.names(declaring);
+  const [old, web] = [await scene.deploy(""), await scene.start({}, true)];
+  await scene.clock.settle(old.queue.schedule("a", "@yearly", { data: "" }));
+  await scene.clock.settle(web.queue.schedule("b", "@yearly", { data: "" }));
+  now += 25 * 60 * MINUTE;
+  await declaring.close();
+  assertEquals(await scene.names(old), "a");
+}
+
+testRule(
+  "after a day, a rollback keeps the schedules of the new owner",
+  rollBackLate,
+  { file: "schedule.ts", code: "atStart.get(name) ?? ", fault: "" },
+);
+testRule("after a day, an overruled call has lapsed", rollBackLate, {
+  file: "schedule.ts",
+  code: "now < at + ROLLBACK",
+  fault: "true",
+});
 
 testRule(
   "a web tier that is rolled back first keeps its schedule",
@@ -251,6 +300,7 @@ testRule(
     await scene.names(await scene.deploy(""));
     await scene.clock.pass(2 * MINUTE);
     await scene.assertEachMinute(web, "a");
+    assertMatch(scene.log.of("warn").join(), /"a", but it goes on/);
   },
   { file: "schedule.ts", code: "row.overruled ?? ", fault: "" },
 );
@@ -265,11 +315,14 @@ testRule(
     await scene.names(first);
     await first.close();
     await scene.clock.pass(MINUTE);
-    await scene.assertEachMinute(await scene.deploy("a"), "a");
+    const next = await scene.start({
+      schedules: { a: { cron: "0 * * * *", group: "a" } },
+    });
+    await scene.assertEachMinute(next, "a");
   },
   {
     file: "schedule.ts",
-    code: "nextRun(schedule, from)",
-    fault: "nextRun(schedule, now)",
+    code: "isDue || ",
+    fault: "",
   },
 );
