@@ -127,6 +127,8 @@ export interface Head extends Origin {
   readonly wasCancelled?: true | undefined;
   /** `true` if a job or a child run has failed. That needs a verdict, and may have children of its own left. */
   readonly hasFailedChild?: true | undefined;
+  /** `true` if its children are cancelled, and a failed job must still learn of its expiry. */
+  readonly hasFailedJob?: true | undefined;
   /** Time at which it asks its children for their answers. Without it, it has none. */
   readonly askAt?: number | undefined;
 }

@@ -218,9 +218,13 @@ export class Family {
     if (isGone) this.#orphanJobs();
     const { askAt, hasFailedChild } = this.#head ?? {};
     if (askAt === undefined && !hasFailedChild) return;
+    let failed: { readonly hasFailedJob?: true } = {};
     for (const [key, row] of this.#run.store.entries<StepRow>(STEP)) {
       const { child } = row;
       if (!child || child.kind === "method") continue;
+      if (child.kind === "job" && needsVerdict(row)) {
+        failed = { hasFailedJob: true };
+      }
       if (isAwaited(row)) {
         if (child.cancelledBy) continue;
         this.#run.store.set(key, {
@@ -232,7 +236,11 @@ export class Family {
       this.#request(key, "cancel", isGone);
     }
     this.#run.object.linger = 0;
-    this.#run.update({ askAt: undefined, hasFailedChild: undefined });
+    this.#run.update({
+      askAt: undefined,
+      hasFailedChild: undefined,
+      ...failed,
+    });
   }
 
   *#awaited(): Generator<

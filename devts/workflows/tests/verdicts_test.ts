@@ -232,3 +232,119 @@ Deno.test("the metrics that alerts use leave out handled children", async () => 
   assertMatch(text, /^devts_jobs\{.*"handled"\} 1$/m);
   assertMatch(text, /^devts_workflow_runs\{.*"failed"\} 0$/m);
 });
+
+for (const state of ["waiting", "running"] as const) {
+  Deno.test(`a retried job is an orphan if its run is removed while it is ${state}`, async () => {
+    const cluster = new DatabaseCluster({ jobsWith, sizes: TINY }, {});
+    const { clock } = cluster;
+    const { feature: { payments, flow } } = await cluster.startWith(
+      false,
+      (scope) => {
+        const payments = scope.use(
+          "payments",
+          jobsWith<null, void>({ attempts: 1 }, TINY),
+        );
+        const flow = scope.use(
+          "flow",
+          workflow((step, _: null) => step.call("charge", payments, null)),
+        );
+        return { payments, flow };
+      },
+    );
+    await clock.settle(
+      payments.addMany(
+        Array.from({ length: 100 }, () => ({ data: null, delay: DAY })),
+      ),
+    );
+    const bank = Promise.withResolvers<void>();
+    let attempts = 0;
+    payments.work(() => attempts++ ? bank.promise.then(decline) : decline());
+    const id = await clock.settle(flow.start(null));
+    await clock.pass(5_000);
+    if (state === "waiting") await clock.settle(payments.pause());
+    await clock.settle(payments.retryAll());
+    await clock.settle(flow.remove(id));
+    await clock.pass(5_000);
+    assertEquals(
+      (await clock.settle(payments.counts())).running,
+      Number(state === "running"),
+    );
+    await clock.settle(payments.resume());
+    bank.resolve();
+    await clock.pass(5_000);
+    assertEquals([await clock.settle(payments.counts()), attempts], [{
+      waiting: 100,
+      running: 0,
+      done: 0,
+      failed: 1,
+    }, 2]);
+    assertEquals(
+      await clock.settle(payments.retryAll({ includeOrphans: false })),
+      0,
+    );
+  });
+}
+
+Deno.test("a failed compensation is an orphan once its large run has expired", async () => {
+  const cluster = new DatabaseCluster({ jobsWith, sizes: TINY }, {});
+  const { clock } = cluster;
+  const { feature: { refunds, orders } } = await cluster.startWith(
+    false,
+    (scope) => {
+      const options = { keep: 300_000, keepFailed: 300_000 };
+      const refunds = scope.use("refunds", jobs<null, void>({ attempts: 1 }));
+      const sales = scope.use(
+        "sales",
+        workflow(async (step, _: null) => {
+          for (let n = 0; n < 60; n++) {
+            await step.do("load", () => "x".repeat(50_000));
+          }
+          await step.sleep("wait", DAY).catch(() =>
+            step.call("refund", refunds, null)
+          );
+        }, options),
+      );
+      const orders = scope.use(
+        "orders",
+        workflow((step, _: null) => step.call("sell", sales, null), options),
+      );
+      return { refunds, orders };
+    },
+  );
+  refunds.work(decline);
+  const id = await clock.settle(orders.start(null));
+  await clock.pass(10_000);
+  await clock.settle(orders.cancel(id));
+  await clock.pass(600_000);
+  for (const includeOrphans of [false, true]) {
+    assertEquals(
+      await clock.settle(refunds.retryAll({ includeOrphans })),
+      Number(includeOrphans),
+    );
+  }
+});
+
+Deno.test("the expiry of a handled run does not cancel a child that an operator has retried", async () => {
+  await using lab = new Lab();
+  let isRepaired = false;
+  const flow: Workflow<void, unknown> = await lab.deploy(
+    async (step): Promise<unknown> => {
+      const call = (id: string): Promise<unknown> =>
+        step.call(id, flow, undefined, { id });
+      if (step.runId === "order") return call("sale").catch(() => {});
+      if (step.runId === "sale") return call("refund");
+      await step.do("check", () => isRepaired || decline());
+      return step.sleep("bank", 2 * DAY);
+    },
+    { attempts: 1, keep: DAY, keepFailed: DAY },
+  );
+  await flow.start(undefined, { id: "order" });
+  await lab.clock.advance(0);
+  isRepaired = true;
+  await flow.retry("refund");
+  await lab.clock.advance(2.5 * DAY);
+  assertEquals([await flow.get("sale"), (await flow.get("refund"))?.state], [
+    null,
+    "done",
+  ]);
+});
