@@ -1,10 +1,5 @@
 /** Mistakes of an application, defaults of its libraries and moves of its database give no wrong data. */
-import {
-  assertEquals,
-  assertMatch,
-  assertNotMatch,
-  assertRejects,
-} from "@std/assert";
+import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { PrismaPg } from "@prisma/adapter-pg";
 import { PrismaClientKnownRequestError } from "@prisma/client/runtime/client";
 import { drizzle } from "drizzle-orm/node-postgres";
@@ -300,7 +295,7 @@ Deno.test({
         (one) => one.$disconnect(),
       );
       const warning = /cannot enforce the timeout/;
-      assertNotMatch(trial.warnings.join(), warning);
+      assertEquals(trial.warnings.join().match(warning), null);
       assertEquals(await trial.job((once) => once(db, () => 1)).result, 1);
       assertMatch(trial.warnings.join(), warning);
     });
