@@ -1,4 +1,5 @@
 /** The adapter of Knex. */
+import { nextTick } from "node:process";
 import { type Properties, propertiesOf } from "@devts/node/internal";
 import {
   at,
@@ -29,7 +30,11 @@ export const KNEX: Library = {
     const connection = propertiesOf(await invoke(pool, "acquireConnection"));
     const release = (): unknown =>
       invoke(pool, "releaseConnection", connection);
-    const close = async (): Promise<unknown> => await invoke(connection, "end");
+    const close = async (): Promise<void> => {
+      await invoke(connection, "end");
+      // pg emits "end" in the next tick. Until then, Knex would reuse the connection.
+      await new Promise((resolve) => nextTick(resolve));
+    };
     const held = PG.owns(connection) && new HeldConnection(
       connection,
       (mustClose) => mustClose ? close().then(release, release) : release(),

@@ -14,6 +14,7 @@ import { propertiesOf } from "@devts/node/internal";
 import { DatabaseAddress } from "../_proxy.ts";
 import { Postgres, POSTGRES_BIN } from "../_server.ts";
 import type { TransactionOf } from "../once/begin.ts";
+import { KNEX } from "../libraries/knex.ts";
 import { invoke } from "../libraries/library.ts";
 import { postgres } from "../mod.ts";
 import { UserPool } from "../user_pool.ts";
@@ -368,6 +369,21 @@ Deno.test({
         once(db, async (tx) => (await tx.execute("show app.tenant")).rows)
       );
       assertEquals(await result, [{ "app.tenant": "ada" }]);
+    });
+
+    await test.step("Knex does not reuse a connection that once has closed", async () => {
+      const db = stack.adopt(
+        knex({ client: "pg", connection: url, pool: { min: 0, max: 1 } }),
+        (one) => one.destroy(),
+      );
+      await assertRejects(async () =>
+        await KNEX.transact(propertiesOf(db), async ({ query, destroy }) => {
+          await query("select pg_terminate_backend(pg_backend_pid())").finally(
+            destroy,
+          );
+        })
+      );
+      assertEquals((await db.raw("select 1 as n")).rows, [{ n: 1 }]);
     });
 
     await test.step("a wrapper of Knex may drop the options of transaction()", async () => {
