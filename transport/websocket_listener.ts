@@ -92,17 +92,17 @@ export class UpgradingListener implements WebSocketListener, UpgradeOwner {
   }
 
   /** Creates the connection of an open socket in its reserved place. */
-  take(
+  async take(
     socket: WebSocket | ServerSocket,
     ends: { readonly remote: Address; readonly local?: Address },
-  ): void {
+  ): Promise<void> {
     const connection = new WebSocketConnection(socket, {
       role: "acceptor",
       ...ends,
       maxMessage: this.#options.maxMessage,
     });
     if (this.backlog.fill(connection)) return;
-    connection.close(new Error("Nobody listens"));
+    await connection.close(new Error("Nobody listens"));
   }
 
   /** Returns true if the page that sends a request may connect. */

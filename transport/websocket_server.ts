@@ -26,11 +26,14 @@ export interface UpgradeOwner {
   readonly backlog: Backlog;
   /** Returns true if the page that sends a request may connect. */
   admits(header: (name: string) => string): boolean;
-  /** Puts an open socket into its reserved place. The server then starts it. */
+  /**
+   * Puts an open socket into its reserved place. The server then starts it. If the listener has
+   * closed, it closes the socket, and resolves after that.
+   */
   take(
     socket: ServerSocket,
     ends: { readonly remote: Address; readonly local?: Address },
-  ): void;
+  ): Promise<void>;
 }
 
 /** A request for a WebSocket. */
@@ -55,6 +58,8 @@ export class SocketServer {
     MAX_REQUESTS,
     closeQuietly,
   );
+  /** Requests that are arriving or being answered. Never reject. */
+  readonly #answers = new Set<Promise<void>>();
   readonly #serving: Promise<void>;
   #closed = false;
 
@@ -65,13 +70,13 @@ export class SocketServer {
     this.#serving = this.#serve();
   }
 
-  /** Stops accepting. Open sockets stay open. */
+  /** Stops accepting, and waits for the requests that have arrived. Open sockets stay open. */
   async close(): Promise<void> {
     this.#closed = true;
     this.#listener.close();
     this.#pause.end();
     this.#pending.closeAll();
-    await this.#serving;
+    await Promise.all([this.#serving, ...this.#answers]);
   }
 
   async #serve(): Promise<void> {
@@ -96,11 +101,12 @@ export class SocketServer {
   #take(conn: TcpConn): void {
     const release = this.#reserve.hold();
     this.#pending.add(conn, performance.now());
-    this.#answer(conn, release).catch(() => {
+    const answer = this.#answer(conn, release).catch(() => {
       this.#pending.delete(conn);
       closeQuietly(conn);
       release();
-    });
+    }).finally(() => this.#answers.delete(answer));
+    this.#answers.add(answer);
   }
 
   #hasRoom(): boolean {
@@ -173,8 +179,10 @@ export async function upgrade(
   }
   const socket = new ServerSocket(conn, limit);
   socket.released.then(ended);
-  owner.take(socket, remote === undefined ? endsOf(conn, "ws") : { remote });
+  const ends = remote === undefined ? endsOf(conn, "ws") : { remote };
+  const taken = owner.take(socket, ends);
   socket.start(rest);
+  await taken;
 }
 
 async function refuse(
