@@ -178,6 +178,11 @@ export function withoutData(
   return queue;
 }
 
+type QueueOptions = Parameters<typeof define.jobs>[2];
+declare function withDefaults(options: QueueOptions): QueueOptions;
+export const ourJobs: typeof define.jobs = (name, handler, options) =>
+  define.jobs(name, handler, withDefaults(options));
+
 declare function watched<T, R>(
   queue: JobsDefinition<T, R>,
 ): JobsDefinition<T, R>;

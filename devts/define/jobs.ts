@@ -63,9 +63,8 @@ export interface JobDataOptions<T> extends DefinedJobsOptions {
    * Returns the queue that gets a {@linkcode FailedJob} for each job that fails for good, but not for a cancelled one. It
    * is a function, because the file of that queue may load later.
    */
-  readonly onFailed?: () => Definition<
-    { readonly add: (data: FailedJob<T>) => unknown }
-  >;
+  // `add` is a method, so that the options of any queue fit `Parameters<typeof define.jobs>`, and the reverse.
+  readonly onFailed?: () => Definition<{ add(data: FailedJob<T>): unknown }>;
   /** Schedules by their names. A deploy without one of them ends it. Only `schema` checks their data. */
   readonly schedules?: Readonly<
     Record<

@@ -20,7 +20,7 @@ export interface Harmless {
 /** All such changes. */
 export const HARMLESS: readonly Harmless[] = [{
   lines:
-    /^Jobs(Definition)?\..*: (was T, and is now I|can now be I extends infer Input \? .* : never)$/,
+    /^Jobs\.(add|addMany|retry|schedule|update)\(\w+\)(\.data)?: was T, and is now I$|^JobsDefinition\.~(publish|step\.call)\.args: can now be I extends infer Input \? .* : never$/,
   reason:
     "The new type parameter `I` adds nothing to `T` unless a queue has the new option `schema`.",
   tried:
