@@ -171,8 +171,10 @@ export class UpgradingListener implements WebSocketListener, UpgradeOwner {
   async #close(): Promise<void> {
     const reason = new Error("Nobody listens");
     const untaken = this.backlog.close();
-    await this.server?.close();
-    await Promise.all(untaken.map((connection) => connection.close(reason)));
+    await Promise.all([
+      this.server?.close(),
+      ...untaken.map((connection) => connection.close(reason)),
+    ]);
   }
 }
 
