@@ -1,12 +1,17 @@
 /**
  * The attempts whose jobs were cancelled or removed. Their handlers take time to stop, so they keep their slots and
  * keys until their workers report that. A failover restarts their timers.
+ *
+ * A handler that hangs loses its key and its share of `concurrency` after a few seconds. But it still takes a slot of
+ * its worker, so it keeps that of its group. Otherwise each cancellation would give its tenant one more.
  */
+import { quoted } from "@devts/node/internal";
 import type { KeyStore } from "@devts/node/objects/internal";
 import type { Held } from "../messages.ts";
 import { ABORTED, type AbortedRow } from "../rows.ts";
 import type { GroupLimits } from "./group_limits.ts";
 import type { Keys } from "./keys.ts";
+import type { TableContext } from "./table.ts";
 import type { Assignment } from "./worker_table.ts";
 
 /** Longest time for which an attempt keeps its slot, in ms. To cancel a job is also the way out if it hangs. */
@@ -20,25 +25,27 @@ interface Aborted extends Pick<Assignment, "worker" | "key" | "group"> {
   readonly end: number;
 }
 
-/** The aborted attempts of a queue. Those that ran within the last seconds bound their number. */
+/** The aborted attempts of a queue. The slots of its workers, and the attempts of the last seconds, bound their number. */
 export class AbortedAttempts {
   readonly #store: KeyStore;
   readonly #keys: Keys;
   readonly #groups: GroupLimits;
-  readonly #now: () => number;
+  readonly #context: TableContext;
   /** The oldest is first. */
   readonly #all = new Set<Aborted>();
+  /** Those that only count for their groups, each until a monotonic time in ms. The earliest is first. */
+  readonly #hanging = new Map<Aborted, number>();
 
   constructor(
     store: KeyStore,
     keys: Keys,
     groups: GroupLimits,
-    now: () => number,
+    context: TableContext,
   ) {
     this.#store = store;
     this.#keys = keys;
     this.#groups = groups;
-    this.#now = now;
+    this.#context = context;
   }
 
   get size(): number {
@@ -65,7 +72,8 @@ export class AbortedAttempts {
     added: number,
     [worker, key, group = ""]: AbortedRow,
   ): void {
-    this.#all.add({ id, added, worker, key, group, end: this.#now() + GRACE });
+    const end = this.#context.now() + GRACE;
+    this.#all.add({ id, added, worker, key, group, end });
     this.#groups.countRunning(group, 1);
     if (key === "") return;
     this.#keys.countRunning(key, 1);
@@ -88,28 +96,69 @@ export class AbortedAttempts {
     worker: string,
     hasStopped: (id: string, added: number) => boolean,
   ): void {
-    for (const one of this.#all) {
+    for (const one of [...this.#all, ...this.#hanging.keys()]) {
       if (one.worker === worker && hasStopped(one.id, one.added)) {
         this.#delete(one);
       }
     }
   }
 
+  /** Renews the lease of the hanging attempts that a worker reports. */
+  renew(worker: string, aborting: readonly string[] = []): void {
+    for (const one of [...this.#hanging.keys()]) {
+      if (one.worker === worker && aborting.includes(one.id)) this.#hang(one);
+    }
+  }
+
   /** Frees those whose time is over. Returns the time until the next one is, in ms, or `Infinity`. */
   expire(): number {
+    if (this.#all.size + this.#hanging.size === 0) return Infinity;
+    const now = this.#context.now();
+    const isLimited = this.#context.rules.perGroup < Infinity;
     for (const one of this.#all) {
-      const left = one.end - this.#now();
-      if (left > 0) return left;
+      if (one.end > now) break;
+      if (isLimited && one.group !== "") this.#keepGroup(one);
+      else this.#delete(one);
+    }
+    for (const [one, end] of this.#hanging) {
+      if (end > now) break;
       this.#delete(one);
     }
-    return Infinity;
+    const [[first], [end = Infinity]] = [this.#all, this.#hanging.values()];
+    return Math.min(first?.end ?? Infinity, end) - now;
+  }
+
+  #keepGroup(one: Aborted): void {
+    const { id, added, worker, group } = one;
+    this.#freeKey(one);
+    this.#hang(one);
+    const row: AbortedRow = [worker, "", group];
+    this.#store.set(rowOf(id, added), row);
+    this.#context.warn(
+      `the job ${
+        quoted(id)
+      } was cancelled or removed, but its handler has not stopped. Until then, it counts for \`perGroup\` of ${
+        quoted(group)
+      }: use its \`signal\`, or lower \`runTimeout\``,
+    );
+  }
+
+  #hang(one: Aborted): void {
+    const { now, rules } = this.#context;
+    this.#hanging.delete(one);
+    this.#hanging.set(one, now() + rules.lease);
+  }
+
+  #freeKey(one: Aborted): void {
+    if (!this.#all.delete(one) || one.key === "") return;
+    this.#keys.countRunning(one.key, -1);
   }
 
   #delete(one: Aborted): void {
-    this.#all.delete(one);
+    this.#hanging.delete(one);
     this.#store.delete(rowOf(one.id, one.added));
     this.#groups.countRunning(one.group, -1);
-    if (one.key !== "") this.#keys.countRunning(one.key, -1);
+    this.#freeKey(one);
   }
 }
 

@@ -126,7 +126,7 @@ export class JobTable {
       store,
       this.keys,
       this.groups,
-      context.now,
+      context,
     );
     this.limits = new Limits(store.cold, context);
     if (indexes) this.#restorePart(rows, indexes);

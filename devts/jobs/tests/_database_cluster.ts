@@ -101,6 +101,10 @@ export class DatabaseCluster {
     await this.startServer();
   }
 
+  crashClients(): void {
+    for (const client of this.#clients.splice(0)) client.crash();
+  }
+
   /** Saves a backup, kills all nodes, and restores it on a new server with an empty database. */
   async moveByBackup(): Promise<void> {
     const file = new MemoryFile();

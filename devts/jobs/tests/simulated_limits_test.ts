@@ -1,5 +1,11 @@
 /** `perGroup` and `ratePerGroup`: against the model, and in scenarios that each find a planted fault. */
-import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
+import {
+  assert,
+  assertEquals,
+  assertMatch,
+  assertRejects,
+  assertThrows,
+} from "@std/assert";
 import { testSeeds } from "../../../tests/harness/seeds.ts";
 import { jobs, jobsWith } from "../jobs.ts";
 import { SIZES } from "../owner/sizes.ts";
@@ -130,23 +136,57 @@ testRule(
   { file: "table.ts", code: " || group !== this.groups.of(entry)", fault: "" },
 );
 
+/** Returns a scene in which a job of the group "h" hangs after its cancellation, and another one waits. */
+async function afterCancel(
+  create: typeof jobsWith,
+  options: AddOptions = {},
+): Promise<Scene> {
+  const scene = await Scene.start(create, { perGroup: 1, concurrency: 1 });
+  await scene.add("h", { id: "x", ...options });
+  await scene.add("h");
+  assertEquals(await scene.startsIn(1_000), "h");
+  await scene.clock.settle(scene.queue.cancel("x"));
+  return scene;
+}
+
+async function keepSlot(create: typeof jobsWith): Promise<void> {
+  const scene = await afterCancel(create, { key: "k", runTimeout: 200_000 });
+  await scene.add("a", { key: "k" });
+  assertEquals(await scene.startsIn(4_000), "");
+  assertEquals(await scene.startsIn(90_000), "a");
+  assertMatch(scene.log.of("warn").join(), /"x" was cancelled .* of "h"/);
+  await scene.failOver();
+  assertEquals(await scene.startsIn(60_000), "");
+  assertEquals(await scene.startsIn(50_000), "h");
+}
+
 testRule(
-  "a cancelled attempt keeps the slot of its group for a while",
+  "a cancelled attempt keeps the slot of its group until its handler ends, and its key for a while",
+  keepSlot,
+  {
+    file: "aborted_attempts.ts",
+    code: '[worker, "", group];',
+    fault: '[worker, ""];',
+  },
+);
+testRule("the worker renews that slot", keepSlot, {
+  file: "queue.ts",
+  code: "this.#jobs.aborted.renew(worker, demand.aborting);",
+  fault: "",
+});
+testRule(
+  "that slot is free after the lease of a crashed worker",
   async (create) => {
-    const scene = await Scene.start(create, { perGroup: 1 });
-    await scene.add("h", { id: "x" });
-    await scene.add("h");
-    assertEquals(await scene.startsIn(1_000), "h");
-    await scene.clock.settle(scene.queue.cancel("x"));
-    assertEquals([await scene.startsIn(4_000), await scene.startsIn(2_000)], [
-      "",
-      "h",
-    ]);
+    const scene = await afterCancel(create);
+    assertEquals(await scene.startsIn(10_000), "");
+    scene.crashClients();
+    await scene.work();
+    assertEquals(await scene.startsIn(32_000), "h");
   },
   {
     file: "aborted_attempts.ts",
-    code: "[worker, key, group];",
-    fault: "[worker, key];",
+    code: "if (end > now) break;",
+    fault: "break;",
   },
 );
 
