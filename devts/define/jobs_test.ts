@@ -1,5 +1,6 @@
 /** The options that only `define.jobs` has. The queue's simulations test them through failovers. */
 import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
+import { MAX_DEPTH } from "@devts/node/internal";
 import { z } from "zod";
 import { createNode, type Node } from "@devts/devts";
 import { gateway } from "@devts/devts/gateway";
@@ -95,6 +96,25 @@ Deno.test("add takes the input of the schema, and onFailed gets its output at ea
   await app.imports.retryAll();
   await clock.advance(1_000);
   assertEquals(seen, [["a", "1"], ["a", "1"]]);
+});
+
+Deno.test("add refuses data that is too deep for the job of onFailed", async () => {
+  await using node = newNode();
+  const arrived = Promise.withResolvers<unknown>();
+  const cleanup = define.jobs(
+    "cleanup",
+    ({ data }: FailedJob) => arrived.resolve(data),
+  );
+  const imports = define.jobs("imports", (_: unknown) => fail(""), {
+    onFailed: () => cleanup,
+  });
+  const app = mount(node, { imports, cleanup });
+  await node.start();
+  let data = {};
+  for (let depth = 1; depth < MAX_DEPTH - 1; depth++) data = { data };
+  await assertRejects(() => app.imports.add({ data }), TypeError, "onFailed");
+  await app.imports.add(data);
+  assertEquals(await arrived.promise, data);
 });
 
 Deno.test("the log reports a failure that the queue of onFailed refuses", async () => {

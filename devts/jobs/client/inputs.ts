@@ -40,7 +40,12 @@ export class Inputs {
       throw new InvalidData(`${what}its data is invalid: ${reasonOf(error)}`);
     }
     const max = this.#payloads.max - (onFailed ? FAILED_OVERHEAD : 0);
-    return this.#payloads.encode(data, `${what}its data`, max);
+    const bytes = this.#payloads.encode(data, `${what}its data`, max);
+    // The job of `onFailed` has the data one level deeper.
+    if (onFailed) {
+      this.#payloads.encode({ data }, `${what}its data for onFailed`);
+    }
+    return bytes;
   }
 
   /** Returns the group to store. */
