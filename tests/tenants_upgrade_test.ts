@@ -75,6 +75,7 @@ Deno.test({
         RegExp(`${name} is [^;]+ here, and not set there`),
       );
     }
+    await eventually(() => worker.log.includes("`schema` neither checks"));
 
     await deploy("new");
     assertEquals(

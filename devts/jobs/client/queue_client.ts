@@ -45,6 +45,10 @@ export class QueueClient {
     this.gate = new CallGate(scope.name);
     this.inputs = inputs;
     this.schedules = schedules;
+    if (!rules.schema) return;
+    const check = (id: string): void => this.#checkOldNode(id);
+    internalsOf(scope).node.followHandlers(check, scope.signal);
+    scope.members.forEach((_, id) => check(id));
   }
 
   /** `true` if workers must wait for the watch. Its start drops pushed jobs, which a rate has counted by then. */
@@ -79,14 +83,28 @@ export class QueueClient {
   }
 
   /** Delete in 0.9.0. */
-  get #hasOldOwner(): boolean {
-    const release = internalsOf(this.#scope).node.releaseOf(this.#owner ?? "");
+  #isOld(id: string | null): boolean {
+    const release = internalsOf(this.#scope).node.releaseOf(id ?? "");
     return release !== null && !isAtLeast(release, "0.8.0");
+  }
+
+  /** Warns if a node has this queue, and cannot know that it lacks the schema. Delete in 0.9.0. */
+  #checkOldNode(id: string): void {
+    if (!this.#isOld(id) || !internalsOf(this.#scope).handles(id, "jobs/m")) {
+      return;
+    }
+    warnOnce(
+      this.#scope,
+      "old node",
+      `\`schema\` neither checks nor transforms the jobs that the node ${
+        quoted(id)
+      } adds, until that runs devts 0.8.0`,
+    );
   }
 
   /** Refuses a call that would only wait for an owner with its method. `what` starts the message. Delete in 0.9.0. */
   checkNewOwner(what: string): void {
-    if (!this.#hasOldOwner) return;
+    if (!this.#isOld(this.#owner)) return;
     throw new JobError(
       this.#scope.name,
       `${what} needs devts 0.8.0 on the owner of the queue, the node ${
@@ -98,7 +116,7 @@ export class QueueClient {
   /** Warns, now and after each failover, if the owner ignores the group of a schedule. Delete in 0.9.0. */
   checkGroupSchedule(): void {
     this.#hasGroupSchedule = true;
-    if (!this.#hasOldOwner) return;
+    if (!this.#isOld(this.#owner)) return;
     warnOnce(
       this.#scope,
       "old owner",
