@@ -5,7 +5,7 @@
  * filter is refused, and a doubtful argument causes a warning.
  */
 import type { Scope } from "@devts/node";
-import { warnOnce } from "@devts/node/internal";
+import { isRecord, warnOnce } from "@devts/node/internal";
 import { shown } from "./attempts/checks.ts";
 
 /** Matches the names of options that select items. */
@@ -61,7 +61,7 @@ export function checkBulk(
       if (Math.abs(age) > MAX_TICK_AGE) report(shown(arg), isFinal && age > 0);
     } else if (typeof arg === "function") {
       report("a function", isFinal);
-    } else if (typeof arg === "number") {
+    } else if (typeof arg === "number" || typeof arg === "bigint") {
       report(shown(arg), isFinal && arg >= indexes);
     } else if (typeof arg === "string") {
       report(shown(arg), isFinal && /^\d+$/.test(arg));
@@ -75,6 +75,7 @@ export function checkBulk(
       // A method with options reports the other names itself.
       const [name] = known && at === 0 ? filters : [...filters, ...names];
       if (name) report(`\`${name}\``, isClear);
+      else if (isOpaque(arg, options)) report(shown(arg), false);
     }
   }
   if (!doubtful) return;
@@ -83,6 +84,12 @@ export function checkBulk(
     what,
     `${what.slice(0, -2)} by ${doubtful}, so the call applies to all${advice}`,
   );
+}
+
+/** Returns true for a value such as a duration, a pattern or an iterator, which has no fields that show its purpose. */
+function isOpaque(arg: object, options: object): boolean {
+  return !isRecord(arg) && !(arg instanceof Event) &&
+    !Object.keys(options).some((name) => name in arg);
 }
 
 function refusal(what: string, given: string): TypeError {

@@ -24,6 +24,7 @@ Deno.test("a bulk change refuses a filter that it cannot apply, and changes noth
   const before = await queue.stats();
   const calls: Parameters<typeof call>[] = [
     [queue, "removeAll", "waiting", 86_400_000],
+    [queue, "removeAll", "waiting", 86_400_000n],
     [queue, "removeAll", "waiting", new Date(-86_400_000)],
     [queue, "removeAll", "waiting", () => false],
     [queue, "removeAll", "waiting", []],
@@ -76,11 +77,12 @@ Deno.test("a read and a doubtful argument warn once", async () => {
   const queue = lab.use("mails", jobs());
   for (const id of ["a", "b"]) {
     await call(queue, "retryAll", id);
+    await call(queue, "promoteAll", new URLSearchParams({ id }));
     await call(queue, "counts", { key: id });
     await Array.fromAsync(Reflect.apply(flow.list, flow, ["failed", { id }]));
   }
   assertMatch(
     lab.log.of("warn").join("\n"),
-    /^.*retry .* by "a".*\n.*count .* by `key`.*\n.*list .* by `id`, so the call applies to all$/,
+    /^.*retry .* by "a".*\n.* by an object.*\n.*count .* by `key`.*\n.*list .* by `id`, so the call applies to all$/,
   );
 });
