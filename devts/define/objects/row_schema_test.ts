@@ -193,6 +193,15 @@ Deno.test("a promise in the result of any migration is refused", () => {
   }
 });
 
+Deno.test("a migration that is a generator is refused", () => {
+  const schema = z.object({ cents: z.number().default(0) });
+  function* migrate(old: object): Generator<object> {
+    yield old;
+  }
+  const { store } = storeOf({ schema, migrations: [migrate] }, { cents: 5 });
+  assertThrows(() => store.get("row"), TypeError, "must not be a generator");
+});
+
 Deno.test("a doubtful migration warns, and one that changes its argument does not", () => {
   const schema = z.object({ n: z.number() }).default({ n: 0 });
   let last = 0;

@@ -152,7 +152,7 @@ export function fromStored(
   const migrated = (value: unknown): unknown => {
     for (const migrate of migrations.slice(version)) {
       value = migrate(value);
-      refusePromises(value);
+      refuseDeferred(value);
       if (value === undefined) warnOfRow(logger, row, "empty");
     }
     return value;
@@ -176,8 +176,11 @@ export function fromStored(
   }
 }
 
-/** A schema takes a promise for an empty object, and fills that with its defaults. */
-function refusePromises(result: unknown): void {
+/** A schema takes a promise or a generator for an empty object, and fills that with its defaults. */
+function refuseDeferred(result: unknown): void {
+  if (typeof propertiesOf(result).throw === "function") {
+    throw new TypeError("a migration must not be a generator");
+  }
   const parts = new Set([result]);
   for (const part of parts) {
     mapParts(part, (inner) => typeof inner === "object" && parts.add(inner));
