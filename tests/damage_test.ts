@@ -178,6 +178,27 @@ Deno.test("the error of a call names the damaged file", async () => {
   assertStringIncludes(logger.of("warn").join(), "shop.db is damaged");
 });
 
+Deno.test("the timeout of a search names the damaged file", async () => {
+  using folder = tempFolder();
+  const path = `${folder.path}/shop.db`;
+  const labels = (): { shelf: string } => ({ shelf: "top" });
+  {
+    await using node = createNode({ cluster: "shop", storage: sqlite(path) });
+    const books = node.use("books", objects(Book, { labels }));
+    await books.get("one").write(1);
+    assertEquals(await books.count(labels()), 1);
+  }
+  flipEach(path, /l\["top"\].*?one/gs);
+  await using node = createNode({
+    cluster: "shop",
+    storage: sqlite(path),
+    logLevel: "none",
+  });
+  const books = node.use("books", objects(Book, { labels, timeout: 3_000 }));
+  await books.ready;
+  await assertRejects(() => books.count(labels()), Error, "shop.db is damaged");
+});
+
 Deno.test("a call outlasts a malformed answer of another storage", async () => {
   const inner = memoryStorage();
   let reads = 0;

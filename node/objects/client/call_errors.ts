@@ -1,4 +1,6 @@
 /** The errors of calls that got no result, with what to do about them. */
+import type { Scope } from "../../behaviours/scope.ts";
+import { internalsOf } from "../../behaviours/scope_internals.ts";
 import { listed } from "../../common/options.ts";
 import type { Lack } from "./outages.ts";
 import { NO_OWNER } from "./server_monitor.ts";
@@ -65,8 +67,8 @@ export function frozenAtExit({ title, method }: CallTitle): ObjectError {
 
 /** State of the servers, as a node knows it when a call gets no answer. */
 interface Situation {
-  /** A sentence about a damaged file of this node. */
-  readonly damage?: string | undefined;
+  /** The result of {@linkcode damageNote}. */
+  readonly damage?: string;
   /** This node. */
   readonly id: string;
   /** Why this node cannot be a host. */
@@ -120,9 +122,7 @@ export function timedOut(
 ): TimeoutError {
   const why = situation.known ??
     (situation.hasTable ? whyNoAnswer(call, situation) : whyNoTable(situation));
-  const cause = situation.damage
-    ? `. A possible cause is that ${situation.damage}`
-    : "";
+  const cause = situation.damage ?? "";
   const advice = situation.isDefined ? retryAdvice(call) : "";
   const suspicion = suspicionOf({ title, method }, call.losses);
   return new TimeoutError(
@@ -207,4 +207,10 @@ function missingServers({ missing }: Lack): string {
   return `too few of the servers that decide on the key are in the cluster; start ${
     listed(missing)
   }`;
+}
+
+/** Returns the end of the message of a timeout: a sentence about a damaged file of this node, or "". */
+export function damageNote(scope: Pick<Scope, "id">): string {
+  const [damage] = internalsOf(scope).node.damagedFiles.values();
+  return damage ? `. A possible cause is that ${damage}` : "";
 }

@@ -41,6 +41,7 @@ import { keyArgument } from "./shares.ts";
 import { CallChannel, type CallTarget } from "./call_channel.ts";
 import {
   closedMeanwhile,
+  damageNote,
   frozenAtExit,
   interrupted,
   refusedCall,
@@ -777,7 +778,7 @@ export class Calls implements CallTarget {
       id: scope.id,
       isDefined: !this.#context.isOwnClass && isDefined(scope.logger),
       failure: this.hostFailure,
-      damage: internalsOf(scope).node.damagedFiles.values().next().value,
+      damage: damageNote(scope),
       known: old.length > 0
         ? tooOld(new Set(old))
         : database?.explain(nodeOf(entry?.owner ?? "")) ?? null,

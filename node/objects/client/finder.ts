@@ -45,7 +45,7 @@ import type { ExchangeEvents } from "../peers/exchange.ts";
 import type { SharedTable } from "../placement/shared_table.ts";
 import type { ObjectTable } from "../placement/table.ts";
 import { uncovered } from "../placement/table_labels.ts";
-import { NO_SERVER } from "./call_errors.ts";
+import { damageNote, NO_SERVER } from "./call_errors.ts";
 import type { LabelRows } from "./label_rows.ts";
 
 /** Maximum number of results of a page. */
@@ -383,7 +383,9 @@ export class Finder implements Labelled {
         throw new ObjectError("closed", `${this.#what}: it is closed`);
       }
       if (clock.now() >= search.deadline) {
-        throw new TimeoutError(`${this.#what} in time: ${why}`);
+        throw new TimeoutError(
+          `${this.#what} in time: ${why}${damageNote(this.#context.scope)}`,
+        );
       }
       if (this.#running >= MAX_RUNNING) {
         this.#context.counters.refusedCalls++;
