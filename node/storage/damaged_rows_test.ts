@@ -72,6 +72,9 @@ function run(
     const keys = KEYS.slice(below(KEYS.length)).slice(0, 1 + below(8));
     succeeds(() => change(table, [...keys.toReversed(), ...keys]));
   }
+  for (const key of KEYS.slice(below(KEYS.length)).slice(0, 100)) {
+    succeeds(() => change(table, [key]));
+  }
   for (const key of KEYS) {
     check(() => table.get(packRows([{ key, value: null }])), [key]);
   }
@@ -145,6 +148,26 @@ function fillGaps(Rows = SqliteRows): void {
 Deno.test("a damaged key misplaces no row of a larger commit", () =>
   fillGaps());
 
+/** Appends a row to a gap after one of its neighbours was damaged. */
+function appendBeside(neighbour: string, Rows = SqliteRows): void {
+  using folder = tempFolder();
+  const path = `${folder.path}/a.db`;
+  using database = new DatabaseSync(path);
+  ensureTable(database, "t");
+  const table = new Rows(database, "t");
+  const add = (key: string): void =>
+    table.apply(packRows([{ key, value: Uint8Array.of(1) }]));
+  for (const key of ["key z", "key 1", "key 2", "key 3"]) add(key);
+  assertEquals(table.list({ after: null }).length, 4);
+  flip(path, fs.readFileSync(path).indexOf(neighbour) + 4);
+  database.exec("PRAGMA shrink_memory");
+  assertThrows(() => add("key 4"), Error, "a key has a wrong checksum");
+}
+
+Deno.test("the next row of a gap notices new damage beside it", () => {
+  for (const neighbour of ["key 3", "key z"]) appendBeside(neighbour);
+});
+
 Deno.test("an update does not move a row beside a damaged key", () => run(193));
 
 /** The code of each rule, its fault, and a test that finds it. */
@@ -161,6 +184,11 @@ const FAULTS: Record<
     'keyOf(this.#statement("before").get(key));',
     "",
     (Rows) => run(33, { Rows }),
+  ],
+  "an append ignores the row after it": [
+    "x'ff') = ? THEN",
+    "x'ff') = ? OR 1 THEN",
+    (Rows) => appendBeside("key z", Rows),
   ],
   "inserted rows are not counted": [
     "found?.count !== rows.length",

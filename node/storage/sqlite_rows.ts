@@ -52,6 +52,7 @@ export interface ListedRow extends Row {
 
 type Query =
   | `put${typeof BATCHES[number] | 1}`
+  | "append"
   | "update"
   | "setSum"
   | "remove"
@@ -71,10 +72,12 @@ function queriesOf(table: string, hasSums: boolean): Record<Query, string> {
   // A damaged integer can be too large for JavaScript.
   const content = `value, CAST(${sum} AS REAL) AS sum`;
   const range = `FROM ${table} WHERE key >= ${KEY} AND key < ? ORDER BY key`;
-  const put = (rows: number): string =>
+  const put = (rows: number, key = "?"): string =>
     `INSERT OR IGNORE INTO ${table} (key, value${
       hasSums ? ", sum" : ""
-    }) VALUES ${Array(rows).fill(hasSums ? "(?, ?, ?)" : "(?, ?)").join(", ")}`;
+    }) VALUES ${
+      Array(rows).fill(`(${key}, ?${hasSums ? ", ?" : ""})`).join(", ")
+    }`;
   const nearest = (is: string, key = KEY, alias = ""): string =>
     `FROM ${table} ${alias} WHERE key ${is} ${key} ORDER BY key ${
       is === "<" ? "DESC" : ""
@@ -91,6 +94,12 @@ function queriesOf(table: string, hasSums: boolean): Record<Query, string> {
     put3: put(3),
     put8: put(8),
     put32: put(32),
+    // Beside other rows, the key is NULL, which inserts nothing.
+    append: put(
+      1,
+      `CASE WHEN (SELECT key ${nearest("<")}) = ?
+        AND coalesce((SELECT key ${nearest(">=")}), x'ff') = ? THEN ? END`,
+    ),
     // `REPLACE` would delete the row first, and its next search could meet a damaged key.
     update: `UPDATE OR FAIL ${table} SET value = ?${
       hasSums ? ", sum = ?" : ""
@@ -118,6 +127,8 @@ export class SqliteRows {
   readonly #database: DatabaseSync;
   readonly #queries: Record<Query, string>;
   readonly #statements: Partial<Record<Query, StatementSync>> = {};
+  /** The sound keys around the gap that follows the last new row. */
+  #gap: readonly [before: Uint8Array, end: Uint8Array] | null = null;
 
   /** @param table The quoted name. */
   constructor(database: DatabaseSync, table: string) {
@@ -195,6 +206,8 @@ export class SqliteRows {
   apply(packed: Uint8Array<ArrayBuffer>): void {
     const changes: { key: Uint8Array; value: Uint8Array | null }[] = [];
     eachRow(packed, (key, value) => changes.push({ key, value }));
+    const only = changes.length === 1 ? changes[0] : undefined;
+    if (only?.value && this.#append(only.key, only.value)) return;
     // New rows that fall into the same gap share its check.
     changes.sort((a, b) => compare(a.key, b.key));
     const added: Row[] = [];
@@ -218,6 +231,19 @@ export class SqliteRows {
       if (value) added.push({ key, value });
     }
     this.#put(added);
+    const last = added.at(-1);
+    this.#gap = last && gapEnd ? [Buffer.from(last.key), gapEnd] : null;
+  }
+
+  /** Inserts a row if it falls into `#gap`, as the next record of a journal does. That needs one statement instead of three. */
+  #append(key: Uint8Array, value: Uint8Array): boolean {
+    if (!this.#gap) return false;
+    const [before, end] = this.#gap;
+    const sum = this.hasSums ? [sumOf(key, value)] : [];
+    const { changes } = this.#statement("append")
+      .run(key, before, key, end, key, value, ...sum);
+    this.#gap = changes > 0 ? [Buffer.from(key), end] : null;
+    return changes > 0;
   }
 
   /** Gives rows their checksums, unless they have changed. */
