@@ -18,7 +18,7 @@ const encoder = new TextEncoder();
 
 function run(
   seed: number,
-  { isDamaged = true, hasSums = true, Rows = SqliteRows } = {},
+  { isDamaged = true, isInKey = false, hasSums = true, Rows = SqliteRows } = {},
 ): void {
   const random = seededRandom(seed);
   const below = (n: number): number => Math.floor(random() * n);
@@ -40,8 +40,13 @@ function run(
     change(new Rows(database, "t"), KEYS);
     database.exec(`${hasSums ? "" : "UPDATE t SET sum = NULL;"} COMMIT`);
   }
-  // The first page has the schema.
-  if (isDamaged) {
+  if (isInKey) {
+    // Most of these bits turn a key into that of another row.
+    const found = [...fs.readFileSync(path, "latin1").matchAll(/key \d{3}/g)];
+    const { index = 0 } = found[below(found.length)] ?? {};
+    flip(path, index + "key ".length + below(3), below(4));
+  } else if (isDamaged) {
+    // The first page has the schema.
     flip(path, 4_096 + below(fs.statSync(path).size - 4_096), below(8));
   }
   using database = new DatabaseSync(path);
@@ -109,6 +114,12 @@ testSeeds(
   "a flipped bit gives no wrong row, also after further writes",
   6,
   run,
+);
+
+testSeeds(
+  "nor does a flipped bit in a key",
+  6,
+  (seed) => run(seed, { isInKey: true }),
 );
 
 Deno.test("without checksums, a flipped bit gives wrong rows", () => {
@@ -189,6 +200,16 @@ const FAULTS: Record<
     "x'ff') = ? THEN",
     "x'ff') = ? OR 1 THEN",
     (Rows) => appendBeside("key z", Rows),
+  ],
+  "an update ignores the checksum of its key": [
+    "WHERE ${hasSoundKey}",
+    "WHERE ${hasSoundKey} OR 1",
+    (Rows) => run(396, { Rows }),
+  ],
+  "a list takes text for a key": [
+    "typeof(key) = 'blob'",
+    "1",
+    (Rows) => run(2_425, { Rows }),
   ],
   "inserted rows are not counted": [
     "found?.count !== rows.length",

@@ -69,6 +69,7 @@ type Side = "before" | "from";
 function queriesOf(table: string, hasSums: boolean): Record<Query, string> {
   const sum = hasSums ? "sum" : "NULL";
   const keySum = `${sum} >> 32`;
+  const hasSoundKey = `coalesce(${keySum} = ?, 1)`;
   // A damaged integer can be too large for JavaScript.
   const content = `value, CAST(${sum} AS REAL) AS sum`;
   const range = `FROM ${table} WHERE key >= ${KEY} AND key < ? ORDER BY key`;
@@ -101,17 +102,18 @@ function queriesOf(table: string, hasSums: boolean): Record<Query, string> {
         AND coalesce((SELECT key ${nearest(">=")}), x'ff') = ? THEN ? END`,
     ),
     // `REPLACE` would delete the row first, and its next search could meet a damaged key.
-    update: `UPDATE OR FAIL ${table} SET value = ?${
-      hasSums ? ", sum = ?" : ""
-    } WHERE key = ?`,
+    // A damaged key can equal a sound one. `UPDATE` may then check one row and overwrite the other; an upsert cannot.
+    update: `${put(1)} ON CONFLICT DO UPDATE SET value = excluded.value${
+      hasSums ? ", sum = excluded.sum" : ""
+    } WHERE ${hasSoundKey}`,
     setSum:
       `UPDATE ${table} SET sum = ? WHERE key = ${KEY} AND sum IS NULL AND value = ${KEY}`,
-    remove: `DELETE FROM ${table} WHERE key = ? AND coalesce(${keySum} = ?, 1)`,
+    remove: `DELETE FROM ${table} WHERE key = ? AND ${hasSoundKey}`,
     get: `SELECT ${content} FROM ${table} WHERE key = ?`,
     range: `SELECT key, ${content} ${range}`,
     reversed: `SELECT key, ${content} ${range} DESC`,
     keys:
-      `SELECT CAST(json_group_array(CAST(key AS TEXT)) AS BLOB) AS keys, json_group_array(keySum) AS sums FROM (${side} ${range} LIMIT ?)`,
+      `SELECT CAST(json_group_array(iif(typeof(key) = 'blob', CAST(key AS TEXT), NULL)) AS BLOB) AS keys, json_group_array(keySum) AS sums FROM (${side} ${range} LIMIT ?)`,
     count: `SELECT count(*) AS count FROM ${table} WHERE key BETWEEN ? AND ?`,
     before: `${side} ${nearest("<")}`,
     from: `${side} ${nearest(">=")}`,
@@ -223,7 +225,7 @@ export class SqliteRows {
         if (compare(key, gapEnd) === 0) {
           if (value === null) throw new Damage(DISORDER);
           const sum = this.hasSums ? [sumOf(key, value)] : [];
-          this.#change(1, "update", [value, ...sum, key]);
+          this.#change(1, "update", [key, value, ...sum, keySumOf(key)]);
           continue;
         }
         keyOf(this.#statement("before").get(key));
