@@ -3,9 +3,10 @@
  * keys until their workers report that. A failover restarts their timers.
  *
  * A handler that hangs loses its key and its share of `concurrency` after a few seconds. But it still takes a slot of
- * its worker, so it keeps that of its group. Otherwise each cancellation would give its tenant one more.
+ * its worker, so it counts for `perGroup` while that worker reports it. Otherwise each cancellation would give its
+ * tenant one more slot.
  */
-import { quoted } from "@devts/node/internal";
+import { quoted, warnEvery } from "@devts/node/internal";
 import type { KeyStore } from "@devts/node/objects/internal";
 import type { Held } from "../messages.ts";
 import { ABORTED, type AbortedRow } from "../rows.ts";
@@ -33,8 +34,8 @@ export class AbortedAttempts {
   readonly #context: TableContext;
   /** The oldest is first. */
   readonly #all = new Set<Aborted>();
-  /** Those that only count for their groups, each until a monotonic time in ms. The earliest is first. */
-  readonly #hanging = new Map<Aborted, number>();
+  /** Those that count for their groups beyond their `end`, each until a monotonic time in ms. The earliest is first. */
+  readonly #reported = new Map<Aborted, number>();
 
   constructor(
     store: KeyStore,
@@ -96,57 +97,63 @@ export class AbortedAttempts {
     worker: string,
     hasStopped: (id: string, added: number) => boolean,
   ): void {
-    for (const one of [...this.#all, ...this.#hanging.keys()]) {
-      if (one.worker === worker && hasStopped(one.id, one.added)) {
-        this.#delete(one);
-      }
+    for (const one of this.#of(worker)) {
+      if (hasStopped(one.id, one.added)) this.#delete(one);
     }
   }
 
-  /** Renews the lease of the hanging attempts that a worker reports. */
-  renew(worker: string, aborting: readonly string[] = []): void {
-    for (const one of [...this.#hanging.keys()]) {
-      if (one.worker === worker && aborting.includes(one.id)) this.#hang(one);
+  /** Notes the ids whose aborted handlers a worker still runs. An id occurs once for each of them. */
+  report(worker: string, aborting: readonly string[] = []): void {
+    const { now, rules } = this.#context;
+    if (rules.perGroup === Infinity) return;
+    const left = [...aborting];
+    for (const one of this.#of(worker)) {
+      const at = left.indexOf(one.id);
+      this.#reported.delete(one);
+      if (at >= 0 && one.group !== "") {
+        left.splice(at, 1);
+        this.#reported.set(one, now() + GRACE);
+      } else if (!this.#all.has(one)) this.#delete(one);
     }
   }
 
   /** Frees those whose time is over. Returns the time until the next one is, in ms, or `Infinity`. */
   expire(): number {
-    if (this.#all.size + this.#hanging.size === 0) return Infinity;
+    if (this.#all.size + this.#reported.size === 0) return Infinity;
     const now = this.#context.now();
-    const isLimited = this.#context.rules.perGroup < Infinity;
-    for (const one of this.#all) {
-      if (one.end > now) break;
-      if (isLimited && one.group !== "") this.#keepGroup(one);
-      else this.#delete(one);
-    }
-    for (const [one, end] of this.#hanging) {
+    for (const [one, end] of this.#reported) {
       if (end > now) break;
       this.#delete(one);
     }
-    const [[first], [end = Infinity]] = [this.#all, this.#hanging.values()];
+    for (const one of this.#all) {
+      if (one.end > now) break;
+      if (this.#reported.has(one)) this.#keepGroup(one);
+      else this.#delete(one);
+    }
+    const [[first], [end = Infinity]] = [this.#all, this.#reported.values()];
     return Math.min(first?.end ?? Infinity, end) - now;
+  }
+
+  #of(worker: string): Aborted[] {
+    return [...new Set([...this.#reported.keys(), ...this.#all])]
+      .filter((one) => one.worker === worker);
   }
 
   #keepGroup(one: Aborted): void {
     const { id, added, worker, group } = one;
     this.#freeKey(one);
-    this.#hang(one);
     const row: AbortedRow = [worker, "", group];
     this.#store.set(rowOf(id, added), row);
-    this.#context.warn(
+    warnEvery(
+      { clock: this.#context, logger: this.#context },
+      60_000,
+      "hanging",
       `the job ${
         quoted(id)
       } was cancelled or removed, but its handler has not stopped. Until then, it counts for \`perGroup\` of ${
         quoted(group)
-      }: use its \`signal\`, or lower \`runTimeout\``,
+      }: use its \`signal\`, or set a shorter \`runTimeout\``,
     );
-  }
-
-  #hang(one: Aborted): void {
-    const { now, rules } = this.#context;
-    this.#hanging.delete(one);
-    this.#hanging.set(one, now() + rules.lease);
   }
 
   #freeKey(one: Aborted): void {
@@ -155,7 +162,7 @@ export class AbortedAttempts {
   }
 
   #delete(one: Aborted): void {
-    this.#hanging.delete(one);
+    this.#reported.delete(one);
     this.#store.delete(rowOf(one.id, one.added));
     this.#groups.countRunning(one.group, -1);
     this.#freeKey(one);

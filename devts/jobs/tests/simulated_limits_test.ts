@@ -169,25 +169,41 @@ testRule(
     fault: '[worker, ""];',
   },
 );
-testRule("the worker renews that slot", keepSlot, {
+testRule("the worker reports that handler", keepSlot, {
   file: "queue.ts",
-  code: "this.#jobs.aborted.renew(worker, demand.aborting);",
+  code: "this.#jobs.aborted.report(worker, demand.aborting);",
   fault: "",
 });
 testRule(
-  "that slot is free after the lease of a crashed worker",
+  "that slot is free soon after its worker has crashed",
   async (create) => {
     const scene = await afterCancel(create);
     assertEquals(await scene.startsIn(10_000), "");
     scene.crashClients();
     await scene.work();
-    assertEquals(await scene.startsIn(32_000), "h");
+    assertEquals(await scene.startsIn(6_000), "h");
   },
   {
     file: "aborted_attempts.ts",
     code: "if (end > now) break;",
     fault: "break;",
   },
+);
+
+testRule(
+  "a handler that hangs does not count again for a later job with its id",
+  async (create) => {
+    const scene = await Scene.start(create, { perGroup: 2 });
+    for (const runTimeout of [1e6, 2_000]) {
+      await scene.add("h", { id: "x", runTimeout });
+      assertEquals(await scene.startsIn(1_000), "h");
+      await scene.clock.settle(scene.queue.remove("x"));
+      await scene.clock.pass(6_000);
+    }
+    await scene.add("hh");
+    assertEquals(await scene.startsIn(20_000), "h");
+  },
+  { file: "aborted_attempts.ts", code: "left.splice(at, 1);", fault: "" },
 );
 
 testRule(
