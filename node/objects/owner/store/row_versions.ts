@@ -178,7 +178,7 @@ export function fromStored(
 
 /** A schema takes a promise or a generator for an empty object, and fills that with its defaults. */
 function refuseDeferred(result: unknown): void {
-  if (typeof propertiesOf(result).throw === "function") {
+  if (/Generator]$/.test(Object.prototype.toString.call(result))) {
     throw new TypeError("a migration must not be a generator");
   }
   const parts = new Set([result]);
