@@ -53,7 +53,8 @@ export interface SqliteStorage extends Storage {
    * the file at `path` and its journals. To restore a backup, open the copy.
    *
    * @returns Rejects with a {@linkcode StorageError} if the file at `path` is open
-   * (`"busy"`), if damage has been found (`"malformed"`), if no state uses this storage, or if writing fails.
+   * (`"busy"`), if it exists and this storage has found damage (`"malformed"`), if no state uses
+   * this storage, or if writing fails.
    *
    * @example
    * ```ts ignore
@@ -167,10 +168,9 @@ class SqliteFile implements Catalog {
   #copying: Promise<unknown> = Promise.resolve();
   /** Number of the last snapshot. */
   #snapshots = 0;
-  /** The first finding of damage, with its remedy. */
-  #damage: string | null = null;
-  /** The log gets only the first of each. */
   #isDamaged = false;
+  /** The log gets only the first of each. */
+  #hasLoggedDamage = false;
   #hasScanFailed = false;
 
   constructor(path: string, key: string) {
@@ -293,12 +293,8 @@ class SqliteFile implements Catalog {
   /** @param calledAt The end of a warning, which is logged if nobody awaits a backup that fails. */
   backup(path: string, calledAt: string): Promise<void> {
     const copying = this.#copying.then(async () => {
-      // The copy would replace the backup that is needed for the repair.
-      if (this.#damage !== null) {
-        const message = `it is damaged: ${this.#damage}`;
-        throw this.#failed({ failure: "malformed", message }, "back up");
-      }
-      await this.#ask({ op: "backup", path }, "back up");
+      const isDamaged = this.#isDamaged;
+      await this.#ask({ op: "backup", path, isDamaged }, "back up");
     });
     this.#copying = copying.catch(() => {});
     const result = new WatchedPromise<void>((resolve) => resolve(copying));
@@ -389,9 +385,9 @@ class SqliteFile implements Catalog {
   }
 
   #damaged(damage: string): void {
-    this.#damage ??= damage;
-    if (this.#isDamaged || !this.#logger) return;
     this.#isDamaged = true;
+    if (this.#hasLoggedDamage || !this.#logger) return;
+    this.#hasLoggedDamage = true;
     reportDamage(this.#logger, this.#path, damage);
   }
 

@@ -296,18 +296,19 @@ Deno.test("a table works without the column of checksums, for which a full disk 
   database.close();
 });
 
-Deno.test("once damage is found, a backup rejects and keeps the former copy", async () => {
+Deno.test("once damage is found, a backup replaces no former copy", async () => {
   using made = await files();
   const { path } = made;
   const copy = `${path}.copy`;
-  const backUp = async (): Promise<void> => {
+  const backUp = async (to = copy): Promise<void> => {
     const storage = sqlite(path);
     const table = await storage.open(SEATS);
     await table.get?.(KEYS).catch(() => {});
-    await storage.backup(copy).finally(() => table.close());
+    await storage.backup(to).finally(() => table.close());
   };
   await backUp();
   flipEach(path, /KEY I/g);
   await assertDamage(backUp);
   assertEquals(await keysIn(copy), KEYS);
+  await backUp(`${path}.new`);
 });

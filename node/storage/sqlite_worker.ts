@@ -54,7 +54,11 @@ export type Question =
   }
   | TableName & Range & { readonly op: "list" }
   | { readonly op: "commit"; readonly batches: readonly Batch[] }
-  | { readonly op: "backup"; readonly path: string }
+  | {
+    readonly op: "backup";
+    readonly path: string;
+    readonly isDamaged: boolean;
+  }
   | { readonly op: "snapshot" | "release"; readonly snapshot: number }
   | {
     readonly op: "exit";
@@ -226,7 +230,7 @@ export class SqliteDatabase {
         ).then(() => jsonOf(bytes));
       }
       case "backup":
-        return this.#backUp(question.path);
+        return this.#backUp(question.path, question.isDamaged);
       case "snapshot":
         return this.#takeSnapshot(question.snapshot);
       case "release": {
@@ -394,7 +398,13 @@ export class SqliteDatabase {
     }
   }
 
-  async #backUp(path: string): Promise<null> {
+  async #backUp(path: string, isDamaged: boolean): Promise<null> {
+    if (isDamaged && await isFile(path)) {
+      throw new Refusal(
+        "malformed",
+        `it is damaged, and ${path} may be its last sound copy; keep that file, and choose another path`,
+      );
+    }
     await this.#restore();
     const copying = backUp(this.#opened().database, path);
     this.#copying = copying.catch(() => {}).then(() => this.#copying = null);
