@@ -206,6 +206,11 @@ const FAULTS: Record<
     "WHERE ${hasSoundKey} OR 1",
     (Rows) => run(396, { Rows }),
   ],
+  "a new row relies on the check of a missing one": [
+    " || isFirst",
+    "",
+    (Rows) => run(11_303, { Rows, isInKey: true }),
+  ],
   "a list takes text for a key": [
     "typeof(key) = 'blob'",
     "1",

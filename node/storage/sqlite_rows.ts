@@ -216,7 +216,9 @@ export class SqliteRows {
     let gapEnd: Uint8Array | undefined;
     for (const [i, { key, value }] of changes.entries()) {
       if (compare(key, changes[i + 1]?.key ?? END) === 0) continue;
-      if (!gapEnd || compare(key, gapEnd) >= 0) {
+      // The search for another key may take another path, so the first new row needs its own check.
+      const isFirst = value !== null && added.length === 0;
+      if (!gapEnd || isFirst || compare(key, gapEnd) >= 0) {
         this.#put(added.splice(0));
         const isRemoved = value === null &&
           this.#statement("remove").run(key, keySumOf(key)).changes > 0;
