@@ -12,7 +12,7 @@ import type { Held } from "../messages.ts";
 import { ABORTED, type AbortedRow } from "../rows.ts";
 import type { GroupLimits } from "./group_limits.ts";
 import type { Keys } from "./keys.ts";
-import type { TableContext } from "./table.ts";
+import type { LimitsContext } from "./limits.ts";
 import type { Assignment } from "./worker_table.ts";
 
 /** Longest time for which an attempt keeps its slot, in ms. To cancel a job is also the way out if it hangs. */
@@ -26,12 +26,17 @@ interface Aborted extends Pick<Assignment, "worker" | "key" | "group"> {
   readonly end: number;
 }
 
+interface AbortedContext extends LimitsContext {
+  /** Returns a monotonic time in ms. */
+  readonly now: () => number;
+}
+
 /** The aborted attempts of a queue. The slots of its workers, and the attempts of the last seconds, bound their number. */
 export class AbortedAttempts {
   readonly #store: KeyStore;
   readonly #keys: Keys;
   readonly #groups: GroupLimits;
-  readonly #context: TableContext;
+  readonly #context: AbortedContext;
   /** The oldest is first. */
   readonly #all = new Set<Aborted>();
   /** Those that count for their groups beyond their `end`, each until a monotonic time in ms. The earliest is first. */
@@ -41,7 +46,7 @@ export class AbortedAttempts {
     store: KeyStore,
     keys: Keys,
     groups: GroupLimits,
-    context: TableContext,
+    context: AbortedContext,
   ) {
     this.#store = store;
     this.#keys = keys;
