@@ -86,9 +86,6 @@ export function clientDriver(
     "unsafe" in client ? "unsafe" : "query",
   );
   const query: Session["query"] = (text, values) => send(text, ...values);
-  const isDoubtful = (): boolean =>
-    invoke(own, "isInTransaction") === true ||
-    invoke(own, "getTransactionStatus") === "T";
   return {
     title: "PostgreSQL",
     query,
@@ -99,7 +96,6 @@ export function clientDriver(
           query,
           expression,
           values,
-          isDoubtful,
         );
         if (open) throw foreignError();
         return rows;

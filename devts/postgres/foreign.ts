@@ -8,9 +8,12 @@ import {
   propertiesOf,
   warnEvery,
 } from "@devts/node/internal";
-import { PassingError } from "./failures.ts";
+import { codeOf, PassingError } from "./failures.ts";
 import { boolean, resultOf, string } from "./results.ts";
 import type { Session } from "./session.ts";
+
+/** The SQLSTATE for the id of a transaction that has not begun yet. */
+const UNKNOWN_TRANSACTION = "22023";
 
 /** The node that uses a client, and its option. */
 export interface Sharing {
@@ -44,15 +47,16 @@ export function warnOfLeak({ node }: Sharing): void {
 }
 
 /**
- * Selects an expression with a driver that may hide the state of its connection. If there is a doubt, it asks the
- * database whether the statement has committed. `open` is the id of its transaction if it has not.
+ * Selects an expression with a driver that may hide the state of its connection. If the statement has written, it asks
+ * the database whether that has committed. `open` is the id of its transaction if it has not.
+ *
+ * With `allowOpenTransaction`, it saves that round trip unless the transaction is visibly foreign.
  */
 export async function selectChecked(
-  { node: { clock } }: Sharing,
+  { node: { clock }, allowOpenTransaction }: Sharing,
   query: Session["query"],
   expression: string,
   values: string[],
-  isDoubtful = (): boolean => false,
 ): Promise<{ rows: readonly unknown[]; open?: string }> {
   const sent = clock.now();
   const id = "pg_current_xact_id_if_assigned()";
@@ -67,7 +71,12 @@ export async function selectChecked(
   const rows = [{ result }];
   // A transaction of its own has not written yet, and is younger than this call.
   const seemsOwn = earlier === "" && Number(age) <= clock.now() - sent;
-  if (open === "" || seemsOwn && !isDoubtful()) return { rows };
-  const status = `select (pg_xact_status('${open}') = 'committed')::text`;
-  return boolean(resultOf(await query(status, []))) ? { rows } : { rows, open };
+  if (open === "" || seemsOwn && allowOpenTransaction) return { rows };
+  const status =
+    `select (pg_xact_status('${open}') = 'committed' is true)::text`;
+  const answer = await query(status, []).catch((error: unknown) => {
+    if (codeOf(error) !== UNKNOWN_TRANSACTION) throw error;
+    throw new PassingError("it does not know a write, as after a failover");
+  });
+  return boolean(resultOf(answer)) ? { rows } : { rows, open };
 }

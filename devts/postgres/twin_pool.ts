@@ -73,9 +73,9 @@ export class TwinPool {
     if (!open) return rows;
     if (!isSingle) {
       warnOfLeak(sharing);
-      // The transaction now holds locks of the storage.
+      // The transaction now holds locks of the storage. This statement may run inside it, where `pg_stat_activity` is frozen.
       await query(
-        `select pg_terminate_backend(pid) from pg_stat_activity where backend_xid = '${open}'::xid8::xid`,
+        `select pg_terminate_backend(pid) from pg_locks where transactionid = '${open}'::xid8::xid and mode = 'ExclusiveLock'`,
         [],
       );
     }
