@@ -171,6 +171,13 @@ export function queueOf<T>(
   return define.jobs("queue", handler, options);
 }
 
+export function withEnvelope<T>(
+  handler: (data: T) => void,
+  options: Parameters<typeof define.jobs<T>>[2],
+): JobsDefinition<{ data: T }> {
+  return define.jobs("queue", (job: { data: T }) => handler(job.data), options);
+}
+
 export function withoutData(
   options: Parameters<typeof define.jobs>[2],
 ): JobsDefinition<void> {

@@ -110,19 +110,24 @@ export interface DefineJobs<Env> {
   /**
    * Defines a queue with its handler. An attempt has a time limit of ten minutes by default.
    *
+   * Omit the type arguments, so that the compiler checks `schema` and `onFailed` against the handler.
+   *
    * @example
    * ```ts ignore
    * const mails = define.jobs("mails", (to: string) => `sent to ${to}`, { attempts: 5 });
    * console.log(await app.mails.result(await app.mails.add("ada"))); // prints sent to ada
    * ```
    */
-  jobs<T = void, R = void, I = never>(
+  jobs<T = void, R = void, I = never, F = unknown>(
     name: string,
     handler: (data: T, context: DefinedJobContext<Env>) => R | PromiseLike<R>,
-    options?: JobDataOptions<NoInfer<T>> & {
-      // In `Parameters<typeof define.jobs>`, `T` is `unknown`. Such options must suit any queue, and not change its type.
+    // The options of `Parameters<typeof define.jobs<T>>` must suit any queue. So they depend on `T` only if a call
+    // infers `F` from `onFailed`, or `I` from `schema`.
+    options?: JobDataOptions<NoInfer<unknown extends F ? unknown : T>> & {
+      readonly onFailed?: () => F;
       /** A Standard Schema for the data. `add` takes its input, refuses data that does not fit, and stores its output. */
-      readonly schema?: unknown extends T ? { readonly "~standard": object }
+      readonly schema?: unknown extends ([I] extends [never] ? unknown : T)
+        ? { readonly "~standard": object }
         : { readonly "~standard": Partial<StandardSchema<I, T>["~standard"]> };
     },
   ): JobsDefinition<T, Stored<R>, Env, NoInfer<unknown extends I ? never : I>>;

@@ -84,6 +84,7 @@ Deno.test("add takes the input of the schema, and onFailed gets its output at ea
     "cleanup",
     ({ id, data }: FailedJob<string>) => void seen.push([id, data]),
   );
+  define.jobs<string>("other", fail, { schema: z.string() });
   // @ts-expect-error The handler takes other data.
   define.jobs("other", (_: number) => {}, { schema: z.string() });
   // @ts-expect-error The queue takes other data.
