@@ -84,6 +84,11 @@ const KNOWN: readonly Known[] = [
     "passing",
     "The database is read-only: use the address of the primary, or check whether its disk is full",
   ],
+  [
+    /^25P02/,
+    "passing",
+    "Roll back the failed transaction of the application, or give postgres() a URL",
+  ],
   [/^53100/, "passing", "The disk of the database is full: free some space"],
   [
     /^53300|no more connections allowed/,

@@ -12,8 +12,10 @@ import { codeOf, PassingError } from "./failures.ts";
 import { boolean, resultOf, string } from "./results.ts";
 import type { Session } from "./session.ts";
 
-/** The SQLSTATE for the id of a transaction that has not begun yet. */
-const UNKNOWN_TRANSACTION = "22023";
+/** The SQLSTATEs of a connection in a failed transaction, and of one to a database that does not know the write. */
+const UNUSABLE: readonly string[] = ["25P02", "22023"];
+/** Twice the default size of a pool. */
+const MAX_ATTEMPTS = 20;
 
 /** The node that uses a client, and its option. */
 export interface Sharing {
@@ -74,9 +76,26 @@ export async function selectChecked(
   if (open === "" || seemsOwn && allowOpenTransaction) return { rows };
   const status =
     `select (pg_xact_status('${open}') = 'committed' is true)::text`;
-  const answer = await query(status, []).catch((error: unknown) => {
-    if (codeOf(error) !== UNKNOWN_TRANSACTION) throw error;
-    throw new PassingError("it does not know a write, as after a failover");
-  });
-  return boolean(resultOf(answer)) ? { rows } : { rows, open };
+  const hasCommitted = boolean(resultOf(await followUp(query, status)));
+  return hasCommitted ? { rows } : { rows, open };
+}
+
+/**
+ * Sends a statement about a write, and repeats it if it gets an unusable connection. A pool rotates its connections,
+ * so after a retry of the write, this statement would get the same one again.
+ */
+export async function followUp(
+  query: Session["query"],
+  text: string,
+): Promise<readonly unknown[]> {
+  for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
+    try {
+      return await query(text, []);
+    } catch (error) {
+      if (!UNUSABLE.includes(codeOf(error))) throw error;
+    }
+  }
+  throw new PassingError(
+    "no connection can confirm a write, as after a failover. If this lasts, give postgres() a URL",
+  );
 }

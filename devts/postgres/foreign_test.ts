@@ -42,6 +42,14 @@ Deno.test({
       await until(async () => (await sql(server.url, open)).length === 0);
     });
 
+    await step("commits beside a leak that has failed", async (pool) => {
+      const [sound, leaked] = [await pool.reserve(), await pool.reserve()];
+      await assertRejects(() => leaked.unsafe("begin; select 1 / 0"));
+      sound.release();
+      leaked.release();
+      assertEquals(await write(pool), [{ result: true }]);
+    });
+
     for (const kind of ["pool", "wrapper"]) {
       await step(
         `sees a leak that began while the write waited in a ${kind}`,

@@ -85,7 +85,7 @@ export interface PostgresOptions {
    */
   readonly keepReceipts?: number;
   /**
-   * `true` lets a pool of `pg` or a single connection acknowledge writes inside a transaction of the application, as in
+   * `true` lets a pool or a connection that you pass acknowledge writes inside a transaction of the application, as in
    * a test that rolls back at its end. With `false`, devts closes such a connection of a pool, and waits on a single one.
    *
    * @default {false if the node has `defaults: "1.0"`, otherwise true}

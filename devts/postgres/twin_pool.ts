@@ -7,6 +7,7 @@ import { ENDS, isProxiedResult } from "./proxies.ts";
 import type { Session } from "./session.ts";
 import { codeOf, failureOf } from "./failures.ts";
 import {
+  followUp,
   foreignError,
   selectChecked,
   type Sharing,
@@ -74,9 +75,9 @@ export class TwinPool {
     if (!isSingle) {
       warnOfLeak(sharing);
       // The transaction now holds locks of the storage. This statement may run inside it, where `pg_stat_activity` is frozen.
-      await query(
+      await followUp(
+        query,
         `select pg_terminate_backend(pid) from pg_locks where transactionid = '${open}'::xid8::xid and mode = 'ExclusiveLock'`,
-        [],
       );
     }
     throw foreignError();
