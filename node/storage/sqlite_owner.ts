@@ -111,7 +111,7 @@ export class FileOwner {
           "its write-ahead log has lost commits",
           {
             alone:
-              "restore a backup, or start once with `createNode({ acceptLoss: true })` to go on without them. For that option, a storage that wraps sqlite() must pass on both arguments of open()",
+              "restore a backup, or start once with `createNode({ acceptLoss: true })` to go on without them. For that option, a storage that wraps sqlite() must pass on both arguments of open() unchanged",
           },
         );
       }
