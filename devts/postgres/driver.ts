@@ -1,7 +1,7 @@
 /** One way to send a statement through any driver. Arguments and results are strings, which all treat alike. */
 import { propertiesOf } from "@devts/node/internal";
 import { foreignError, selectChecked, type Sharing } from "./foreign.ts";
-import { invoke, queryBy } from "./libraries/library.ts";
+import { queryBy } from "./libraries/library.ts";
 import type { Session } from "./session.ts";
 import { isSqlPool, TwinPool } from "./twin_pool.ts";
 import { isPgPool, UserPool } from "./user_pool.ts";
