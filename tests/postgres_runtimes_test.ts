@@ -3,7 +3,8 @@
  * `RUNTIMES=node,bun`. `deno task npm` has to come first.
  */
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { Postgres, POSTGRES_BIN } from "../devts/postgres/_server.ts";
+import { Postgres, POSTGRES_BIN, sql } from "../devts/postgres/_server.ts";
+import { tempFolder } from "../node/storage/_files.ts";
 import { ROOT } from "../tools/members.ts";
 import { Fleet } from "./harness/postgres_fleet.ts";
 
@@ -74,5 +75,35 @@ Deno.test({
     } finally {
       await Deno.remove(folder, { recursive: true });
     }
+  },
+});
+
+const bun = runtimes.find((runtime) => runtime.endsWith("bun"));
+
+Deno.test({
+  name: "a test on Bun runs a node inside a transaction of its pool",
+  ignore: !bun || !POSTGRES_BIN,
+  async fn() {
+    using folder = tempFolder();
+    const program = `${folder.path}/program.ts`;
+    await Deno.copyFile(
+      new URL("tests/harness/bun_rollback_program.ts", ROOT),
+      program,
+    );
+    await install(folder.path, new URL("dist", ROOT).pathname);
+    await using database = await Postgres.start();
+    const { code, stdout, stderr } = await new Deno.Command(bun ?? "", {
+      args: ["--no-install", program, database.url],
+      signal: AbortSignal.timeout(60_000),
+    }).output();
+    const [output, log] = [stdout, stderr].map((bytes) =>
+      new TextDecoder().decode(bytes)
+    );
+    assertEquals(output, "sent to ada\n".repeat(2), log);
+    assertEquals(code, 0, log);
+    assertEquals(
+      await sql(database.url, "select relname from pg_stat_user_tables"),
+      [],
+    );
   },
 });

@@ -1,6 +1,11 @@
 /** One way to send a statement through any driver. Arguments and results are strings, which all treat alike. */
 import { propertiesOf } from "@devts/node/internal";
-import { foreignError, selectChecked, type Sharing } from "./foreign.ts";
+import {
+  foreignError,
+  selectChecked,
+  type Sharing,
+  skipFailed,
+} from "./foreign.ts";
 import { queryBy } from "./libraries/library.ts";
 import type { Session } from "./session.ts";
 import { isSqlPool, TwinPool } from "./twin_pool.ts";
@@ -90,10 +95,10 @@ export function clientDriver(
     title: "PostgreSQL",
     query,
     ...sharing?.allowOpenTransaction === false && {
-      async commit(expression, values) {
+      async commit(expression, values, signal) {
         const { rows, open } = await selectChecked(
           sharing,
-          query,
+          (...args) => skipFailed(() => query(...args), signal),
           expression,
           values,
         );

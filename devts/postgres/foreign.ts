@@ -12,8 +12,6 @@ import { codeOf, PassingError } from "./failures.ts";
 import { boolean, resultOf, string } from "./results.ts";
 import type { Session } from "./session.ts";
 
-/** The SQLSTATEs of a connection in a failed transaction, and of one to a database that does not know the write. */
-const UNUSABLE: readonly string[] = ["25P02", "22023"];
 /** Twice the default size of a pool. */
 const MAX_ATTEMPTS = 20;
 
@@ -76,26 +74,30 @@ export async function selectChecked(
   if (open === "" || seemsOwn && allowOpenTransaction) return { rows };
   const status =
     `select (pg_xact_status('${open}') = 'committed' is true)::text`;
-  const hasCommitted = boolean(resultOf(await followUp(query, status)));
-  return hasCommitted ? { rows } : { rows, open };
+  const answer = await query(status, []).catch((error) => {
+    if (codeOf(error) !== "22023") throw error;
+    // This database will give that id to another transaction, so a second answer would mean nothing.
+    throw new PassingError(
+      "the database does not know the transaction id of a write, as after a failover. If this lasts, give postgres() a URL",
+    );
+  });
+  return boolean(resultOf(answer)) ? { rows } : { rows, open };
 }
 
 /**
- * Sends a statement about a write, and repeats it if it gets an unusable connection. A pool rotates its connections,
- * so after a retry of the write, this statement would get the same one again.
+ * Resends a statement that a connection in a failed transaction has rejected. Retrying a whole task would not help:
+ * if two connections alternate, one of its statements always gets that connection.
  */
-export async function followUp(
-  query: Session["query"],
-  text: string,
-): Promise<readonly unknown[]> {
-  for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
+export async function skipFailed<T>(
+  send: () => Promise<T>,
+  signal: AbortSignal,
+): Promise<T> {
+  for (let attempt = 1;; attempt++) {
     try {
-      return await query(text, []);
+      return await send();
     } catch (error) {
-      if (!UNUSABLE.includes(codeOf(error))) throw error;
+      if (codeOf(error) !== "25P02" || attempt === MAX_ATTEMPTS) throw error;
+      signal.throwIfAborted();
     }
   }
-  throw new PassingError(
-    "no connection can confirm a write, as after a failover. If this lasts, give postgres() a URL",
-  );
 }

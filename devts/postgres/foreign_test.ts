@@ -3,18 +3,31 @@ import { systemClock } from "@devts/routing/clock";
 import postgresJs from "postgres";
 import { Log } from "../../node/tests/_support.ts";
 import { Postgres, POSTGRES_BIN, sql } from "./_server.ts";
-import { clientDriver, type PostgresClient } from "./driver.ts";
+import { clientDriver, type Driver, type PostgresClient } from "./driver.ts";
 import { PassingError } from "./failures.ts";
 import { until } from "./tests/_trial.ts";
 
-/** Resolves to the rows of a statement that needs a commit. */
-async function write(client: PostgresClient): Promise<unknown> {
-  const driver = clientDriver(client, {
+const { signal } = new AbortController();
+
+function driverOf(client: PostgresClient): Driver {
+  return clientDriver(client, {
     node: { clock: systemClock(), logger: new Log() },
     allowOpenTransaction: false,
   });
-  const { signal } = new AbortController();
+}
+
+/** Resolves to the rows of a statement that needs a commit. */
+async function write(client: PostgresClient): Promise<unknown> {
+  const driver = driverOf(client);
   return await driver.commit?.("pg_current_xact_id() is not null", [], signal);
+}
+
+/** Leaves a sound connection in the pool, and then one in a failed transaction. */
+async function leakFailed(pool: postgresJs.Sql): Promise<void> {
+  const [sound, leaked] = [await pool.reserve(), await pool.reserve()];
+  await assertRejects(() => leaked.unsafe("begin; select 1 / 0"));
+  sound.release();
+  leaked.release();
 }
 
 Deno.test({
@@ -42,21 +55,33 @@ Deno.test({
       await until(async () => (await sql(server.url, open)).length === 0);
     });
 
-    await step("commits beside a leak that has failed", async (pool) => {
-      const [sound, leaked] = [await pool.reserve(), await pool.reserve()];
-      await assertRejects(() => leaked.unsafe("begin; select 1 / 0"));
-      sound.release();
-      leaked.release();
-      assertEquals(await write(pool), [{ result: true }]);
+    await step("reads beside a failed leak", async (pool) => {
+      await leakFailed(pool);
+      for (const n of [1, 2, 3]) {
+        const [row] = await driverOf(pool).query(
+          `select ${n} as n`,
+          [],
+          signal,
+        );
+        assertEquals(row, { n });
+      }
     });
 
     for (const kind of ["pool", "wrapper"]) {
+      const clientOf = (pool: postgresJs.Sql): PostgresClient =>
+        kind === "pool"
+          ? pool
+          : { unsafe: (text, values) => pool.unsafe(text, values) };
+
+      await step(`commits beside a failed leak in a ${kind}`, async (pool) => {
+        await leakFailed(pool);
+        assertEquals(await write(clientOf(pool)), [{ result: true }]);
+      });
+
       await step(
         `sees a leak that began while the write waited in a ${kind}`,
         async (pool) => {
-          const client: PostgresClient = kind === "pool"
-            ? pool
-            : { unsafe: (text, values) => pool.unsafe(text, values) };
+          const client = clientOf(pool);
           assertEquals(await write(client), [{ result: true }]);
           const [leaked] = [await pool.reserve(), await pool.reserve()];
           const written = write(client);
@@ -70,8 +95,15 @@ Deno.test({
     await step(
       "retries a write whose check reaches another database",
       async (pool) => {
+        // A second check would find a committed transaction with that id.
+        let checks = 0;
         const unsafe = (text: string): PromiseLike<unknown> =>
-          pool.unsafe(text.replace(/status\('\d+/, "$&000"));
+          pool.unsafe(
+            text.replace(
+              /status\('\d+/,
+              (id) => checks++ === 0 ? `${id}000` : id,
+            ),
+          );
         await assertRejects(() => write({ unsafe }), PassingError, "failover");
       },
     );

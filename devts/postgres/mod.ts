@@ -86,7 +86,8 @@ export interface PostgresOptions {
   readonly keepReceipts?: number;
   /**
    * `true` lets a pool or a connection that you pass acknowledge writes inside a transaction of the application, as in
-   * a test that rolls back at its end. With `false`, devts closes such a connection of a pool, and waits on a single one.
+   * a test that rolls back on a single connection. With `false`, devts closes such a connection of a pool, and waits on
+   * a single one. In a pool of postgres.js or `Bun.SQL` with `max` above 1, it may close a leaked connection even with `true`.
    *
    * @default {false if the node has `defaults: "1.0"`, otherwise true}
    */

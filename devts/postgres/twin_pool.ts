@@ -7,10 +7,10 @@ import { ENDS, isProxiedResult } from "./proxies.ts";
 import type { Session } from "./session.ts";
 import { codeOf, failureOf } from "./failures.ts";
 import {
-  followUp,
   foreignError,
   selectChecked,
   type Sharing,
+  skipFailed,
   warnOfLeak,
 } from "./foreign.ts";
 
@@ -61,8 +61,7 @@ export class TwinPool {
   ): Promise<readonly unknown[]> {
     const sharing = this.#sharing;
     const query: Session["query"] = (...args) => this.query(...args, signal);
-    const isSingle = propertiesOf(this.#original.options).max === 1;
-    if (!sharing || isSingle && sharing.allowOpenTransaction) {
+    if (!sharing || isSingle(this.#original) && sharing.allowOpenTransaction) {
       return await query(`select ${expression} as result`, values);
     }
     const { rows, open } = await selectChecked(
@@ -72,18 +71,28 @@ export class TwinPool {
       values,
     );
     if (!open) return rows;
-    if (!isSingle) {
+    if (!isSingle(this.#original)) {
       warnOfLeak(sharing);
       // The transaction now holds locks of the storage. This statement may run inside it, where `pg_stat_activity` is frozen.
-      await followUp(
-        query,
+      await query(
         `select pg_terminate_backend(pid) from pg_locks where transactionid = '${open}'::xid8::xid and mode = 'ExclusiveLock'`,
+        [],
       );
     }
     throw foreignError();
   }
 
-  async query(
+  query(
+    text: string,
+    values: string[],
+    signal: AbortSignal,
+  ): Promise<readonly unknown[]> {
+    const send = (): Promise<readonly unknown[]> =>
+      this.#attempt(text, values, signal);
+    return isSingle(this.#original) ? send() : skipFailed(send, signal);
+  }
+
+  async #attempt(
     text: string,
     values: string[],
     signal: AbortSignal,
@@ -174,6 +183,12 @@ export class TwinPool {
     if (this.#twin?.running === 0) end(this.#twin);
     this.#twin = twin;
   }
+}
+
+/** Returns true for one connection. In Bun, a transaction or a reserved connection has the options of its pool. */
+function isSingle(pool: SqlPool): boolean {
+  return propertiesOf(pool.options).max === 1 || "savepoint" in pool ||
+    "release" in pool;
 }
 
 async function twinOf(
