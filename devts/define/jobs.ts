@@ -110,7 +110,7 @@ export interface DefineJobs<Env> {
   /**
    * Defines a queue with its handler. An attempt has a time limit of ten minutes by default.
    *
-   * Omit the type arguments, so that the compiler checks `schema` and `onFailed` against the handler.
+   * If you pass only the type arguments `T` and `R`, the compiler does not check `schema` and `onFailed` against the handler.
    *
    * @example
    * ```ts ignore
