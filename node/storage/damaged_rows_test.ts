@@ -1,7 +1,12 @@
 /** Random reads and writes of a SQLite table, which must agree with a map or fail. */
 import fs from "node:fs";
-import { DatabaseSync } from "node:sqlite";
-import { assertEquals, AssertionError, assertThrows } from "@std/assert";
+import { DatabaseSync, type StatementSync } from "node:sqlite";
+import {
+  assert,
+  assertEquals,
+  AssertionError,
+  assertThrows,
+} from "@std/assert";
 import { mutantTest } from "../coordination/tests/_mutant.ts";
 import { flip, tempFolder } from "./_files.ts";
 import { packRows, type RawRow, unpackRows } from "./packed.ts";
@@ -51,7 +56,7 @@ function run(
   }
   using database = new DatabaseSync(path);
   database.exec("PRAGMA synchronous = OFF; PRAGMA journal_mode = MEMORY");
-  const table = new Rows(database, "t");
+  let table = new Rows(database, "t");
   const succeeds = (work: () => void): boolean => {
     database.exec("BEGIN");
     try {
@@ -80,6 +85,8 @@ function run(
   for (const key of KEYS.slice(below(KEYS.length)).slice(0, 100)) {
     succeeds(() => change(table, [key]));
   }
+  // After a write, caching resumes only outside a transaction.
+  table = new Rows(database, "t");
   for (const key of KEYS) {
     check(() => table.get(packRows([{ key, value: null }])), [key]);
   }
@@ -181,6 +188,134 @@ Deno.test("the next row of a gap notices new damage beside it", () => {
 
 Deno.test("an update does not move a row beside a damaged key", () => run(193));
 
+/** Reads an empty range before and after a row arrives: by a write of this connection or another one, or by a rollback. */
+function fillCheckedGaps(Rows = SqliteRows): void {
+  using folder = tempFolder();
+  using database = new DatabaseSync(`${folder.path}/a.db`);
+  using tool = new DatabaseSync(`${folder.path}/a.db`);
+  ensureTable(database, "t");
+  const table = new Rows(database, "t");
+  for (
+    const [key, writer] of Object.entries({ a: table, b: new Rows(tool, "t") })
+  ) {
+    const count = (): number =>
+      table.list({ prefix: encoder.encode(key), after: null }).length;
+    assertEquals([count(), count(), count()], [0, 0, 0]);
+    writer.apply(packRows([{ key, value: Uint8Array.of(1) }]));
+    assertEquals(count(), 1);
+    database.exec("BEGIN");
+    table.apply(packRows([{ key, value: null }]));
+    assertEquals([count(), count()], [0, 0]);
+    database.exec("ROLLBACK");
+    assertEquals(count(), 1);
+  }
+}
+
+Deno.test("a checked gap hides no later row", () => fillCheckedGaps());
+
+Deno.test("a commit of a tool during a read is no damage", () => {
+  using folder = tempFolder();
+  using tool = new DatabaseSync(`${folder.path}/a.db`);
+  tool.exec("PRAGMA journal_mode = WAL");
+  ensureTable(tool, "t");
+  const insert = tool.prepare("INSERT INTO t (key, value) VALUES (?, x'01')");
+  let rows = 0;
+  // A table prepares each statement at its first use.
+  class Interrupted extends DatabaseSync {
+    override prepare(sql: string): StatementSync {
+      insert.run(Uint8Array.of(++rows));
+      return super.prepare(sql);
+    }
+  }
+  using database = new Interrupted(`${folder.path}/a.db`);
+  const { length } = new SqliteRows(database, "t").list({ after: null });
+  assert(length > 0 && length < rows);
+});
+
+Deno.test("further ranges in a checked gap need no search", () => {
+  using database = new DatabaseSync(":memory:");
+  ensureTable(database, "t");
+  const table = new SqliteRows(database, "t");
+  const list = (key: string): unknown[] =>
+    table.list({ prefix: encoder.encode(key), after: null });
+  assertEquals(["a", "b"].flatMap(list), []);
+  // A search would now fail.
+  database.exec("DROP TABLE t");
+  assertEquals(KEYS.flatMap(list), []);
+});
+
+/** Points the root's third child at an earlier and at a later page, and reads all keys. */
+function redirectPage(Rows = SqliteRows): void {
+  using folder = tempFolder();
+  const path = `${folder.path}/a.db`;
+  const value = new Uint8Array(20);
+  {
+    using database = new DatabaseSync(path);
+    ensureTable(database, "t");
+    new Rows(database, "t").apply(
+      packRows(KEYS.map((key) => ({ key, value }))),
+    );
+  }
+  const bytes = fs.readFileSync(path);
+  const root = bytes.subarray(4_096);
+  const child = (n: number): number => root.readUInt16BE(12 + 2 * n);
+  for (const other of [child(0), child(3)]) {
+    root.copyWithin(child(2), other, other + 4);
+    fs.writeFileSync(path, bytes);
+    using database = new DatabaseSync(path);
+    const table = new Rows(database, "t");
+    for (const [n, key] of KEYS.entries()) {
+      try {
+        const [row] = table.list({
+          after: encoder.encode(KEYS[n - 1] ?? ""),
+          limit: 1,
+        });
+        assertEquals(row?.key, encoder.encode(key));
+      } catch (error) {
+        if (!explain(error).damage) throw error;
+      }
+    }
+  }
+}
+
+Deno.test("a row is not missed if a pointer leads to a sibling of its page", () =>
+  redirectPage());
+
+/** Turns the first key after a range into text, which SQLite sorts below all bytes. */
+function listBeforeText(Rows = SqliteRows): void {
+  using folder = tempFolder();
+  const path = `${folder.path}/a.db`;
+  using database = new DatabaseSync(path);
+  ensureTable(database, "t");
+  const table = new Rows(database, "t");
+  table.apply(
+    packRows(
+      KEYS.slice(0, 12).map((key) => ({ key, value: Uint8Array.of(1) })),
+    ),
+  );
+  // The types of the three columns precede the key.
+  flip(path, fs.readFileSync(path).indexOf("key 110") - 3, 0);
+  database.exec("PRAGMA shrink_memory");
+  assertThrows(() => table.keys("key 10", undefined, 11), Error);
+}
+
+/** Raises the last key of a table out of its range. */
+function listBeforeRaised(Rows = SqliteRows): void {
+  using folder = tempFolder();
+  const path = `${folder.path}/a.db`;
+  using database = new DatabaseSync(path);
+  ensureTable(database, "t");
+  const table = new Rows(database, "t");
+  table.apply(packRows([{ key: "key 1", value: Uint8Array.of(1) }]));
+  flip(path, fs.readFileSync(path).indexOf("key 1"), 2);
+  database.exec("PRAGMA shrink_memory");
+  assertThrows(
+    () => table.list({ prefix: encoder.encode("key"), after: null }),
+    Error,
+    "wrong checksum",
+  );
+}
+
 /** The code of each rule, its fault, and a test that finds it. */
 const FAULTS: Record<
   string,
@@ -214,7 +349,37 @@ const FAULTS: Record<
   "a list takes text for a key": [
     "typeof(key) = 'blob'",
     "1",
-    (Rows) => run(2_425, { Rows }),
+    listBeforeText,
+  ],
+  "a walk may begin before its range": [
+    " || precedes(key, origin, isReversed)",
+    "",
+    redirectPage,
+  ],
+  "a walk ignores the row after its range": [
+    "checkKey(stop = key, keyPartOf(row.sum))",
+    "stop = key",
+    listBeforeRaised,
+  ],
+  "a walk does not count back": [
+    "compare(back ?? END, anchor ?? END) !== 0",
+    "false",
+    redirectPage,
+  ],
+  "a checked gap outlasts a write": [
+    "this.#checked = null;",
+    "",
+    fillCheckedGaps,
+  ],
+  "a checked gap outlasts a rollback": [
+    "this.#checked = null;",
+    "this.#checked = [];",
+    fillCheckedGaps,
+  ],
+  "a checked gap outlasts the write of a tool": [
+    "version === this.#version",
+    "true",
+    fillCheckedGaps,
   ],
   "inserted rows are not counted": [
     "found?.count !== rows.length",
@@ -225,7 +390,7 @@ const FAULTS: Record<
 
 for (const [name, [code, fault, test]] of Object.entries(FAULTS)) {
   Deno.test(mutantTest(
-    `a flipped bit gives wrong rows if ${name}`,
+    `a table returns wrong rows if ${name}`,
     { file: "sqlite_rows.ts", folder: "../../storage/", code, fault },
     ["sqlite_rows.ts"],
     (mutant) => {

@@ -13,6 +13,11 @@ export function keySumOf(key: Uint8Array | string): number {
   return crc32(key) >> 16;
 }
 
+/** Returns the key's part of a stored checksum. */
+export function keyPartOf(sum: unknown): unknown {
+  return typeof sum === "number" ? Math.floor(sum / 2 ** 32) : sum;
+}
+
 /** Returns the checksum of a row. */
 export function sumOf(key: Uint8Array, value: Uint8Array): number {
   const ofKey = crc32(key);

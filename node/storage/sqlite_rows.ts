@@ -4,6 +4,9 @@
  * A row with a damaged key stays in its place, where it seems to be absent and misleads searches for other keys. Each
  * search that it misleads ends beside it. So a **gap** between two rows counts only if both have sound keys. That holds
  * for a missing key, for each end of a range, and for the place of a new row.
+ *
+ * SQLite reads all of a large row to compare its key, so one in the root page slows each search of its table. Reads
+ * therefore make few searches, and cache the gap at the end of a range, where the next page would begin.
  */
 import { Buffer } from "node:buffer";
 import type { DatabaseSync, StatementSync } from "node:sqlite";
@@ -13,6 +16,7 @@ import {
   checkKey,
   checkRow,
   columnsOf,
+  keyPartOf,
   keySumOf,
   sumOf,
 } from "./sqlite_checksums.ts";
@@ -26,6 +30,9 @@ const PAGE_SIZE = 262_144;
 const KEY = "coalesce(?, x'')";
 /** Follows all keys, as UTF-8 has no byte 255. */
 const END = Uint8Array.of(255);
+/** Maximum number of cached gaps. */
+const MAX_GAPS = 256;
+const START = new Uint8Array(0);
 const DISORDER = "its rows are not in order";
 
 const encoder = new TextEncoder();
@@ -57,21 +64,28 @@ type Query =
   | "setSum"
   | "remove"
   | "get"
-  | "range"
-  | "reversed"
+  | `${"range" | "reversed"}${"" | "Two"}`
   | "keys"
   | "count"
+  | "version"
+  | "begin"
+  | "rollback"
   | Side
-  | `${Side}InOrder`;
+  | `${Side}${"Two" | "Nth"}`;
 /** The last row before a key, or the first one from it on. */
 type Side = "before" | "from";
+/** The sound keys around a gap; `undefined` at an end of the table. */
+type Gap = readonly [
+  before: Uint8Array | undefined,
+  next: Uint8Array | undefined,
+];
 
 function queriesOf(table: string, hasSums: boolean): Record<Query, string> {
   const sum = hasSums ? "sum" : "NULL";
   const keySum = `${sum} >> 32`;
   const hasSoundKey = `coalesce(${keySum} = ?, 1)`;
   // A damaged integer can be too large for JavaScript.
-  const content = `value, CAST(${sum} AS REAL) AS sum`;
+  const wholeSum = `CAST(${sum} AS REAL) AS sum`;
   const range = `FROM ${table} WHERE key >= ${KEY} AND key < ? ORDER BY key`;
   const put = (rows: number, key = "?"): string =>
     `INSERT OR IGNORE INTO ${table} (key, value${
@@ -79,17 +93,16 @@ function queriesOf(table: string, hasSums: boolean): Record<Query, string> {
     }) VALUES ${
       Array(rows).fill(`(${key}, ?${hasSums ? ", ?" : ""})`).join(", ")
     }`;
-  const nearest = (is: string, key = KEY, alias = ""): string =>
-    `FROM ${table} ${alias} WHERE key ${is} ${key} ORDER BY key ${
+  const nearest = (is: string, rows = 1): string =>
+    `FROM ${table} WHERE key ${is} ${KEY} ORDER BY key ${
       is === "<" ? "DESC" : ""
-    } LIMIT 1`;
+    } LIMIT ${rows}`;
   const side = `SELECT key, ${keySum} AS keySum`;
-  // A damaged pointer leads to a sound row of another place. Then a search for that row finds a nearer one, or the row
-  // beyond it is out of order.
-  const inOrder = (is: string, back: string): string =>
-    `${side}, (SELECT key ${nearest(back, "found.key")}) ${is} ${KEY}
-      OR (SELECT key ${nearest(is)} OFFSET 1) ${back}= found.key AS isMisplaced
-      ${nearest(is, KEY, "found")}`;
+  // Reads past the end of a range, where it omits the values.
+  const walk = (is: string, within: string, rows = -1): string =>
+    `SELECT key, iif(key ${within} ${KEY}, value, NULL) AS value, ${wholeSum} ${
+      nearest(is, rows)
+    }`;
   return {
     put1: put(1),
     put3: put(3),
@@ -109,16 +122,23 @@ function queriesOf(table: string, hasSums: boolean): Record<Query, string> {
     setSum:
       `UPDATE ${table} SET sum = ? WHERE key = ${KEY} AND sum IS NULL AND value = ${KEY}`,
     remove: `DELETE FROM ${table} WHERE key = ? AND ${hasSoundKey}`,
-    get: `SELECT ${content} FROM ${table} WHERE key = ?`,
-    range: `SELECT key, ${content} ${range}`,
-    reversed: `SELECT key, ${content} ${range} DESC`,
+    get: `SELECT value, ${wholeSum} FROM ${table} WHERE key = ?`,
+    range: walk(">=", "<"),
+    rangeTwo: walk(">=", "<", 2),
+    reversed: walk("<", ">="),
+    reversedTwo: walk("<", ">=", 2),
     keys:
       `SELECT CAST(json_group_array(iif(typeof(key) = 'blob', CAST(key AS TEXT), NULL)) AS BLOB) AS keys, json_group_array(keySum) AS sums FROM (${side} ${range} LIMIT ?)`,
     count: `SELECT count(*) AS count FROM ${table} WHERE key BETWEEN ? AND ?`,
     before: `${side} ${nearest("<")}`,
     from: `${side} ${nearest(">=")}`,
-    beforeInOrder: inOrder("<", ">"),
-    fromInOrder: inOrder(">=", "<"),
+    beforeTwo: `${side} ${nearest("<", 2)}`,
+    fromTwo: `${side} ${nearest(">=", 2)}`,
+    beforeNth: `${side} ${nearest("<")} OFFSET ?`,
+    fromNth: `${side} ${nearest(">=")} OFFSET ?`,
+    begin: "BEGIN",
+    rollback: "ROLLBACK",
+    version: "PRAGMA data_version",
   };
 }
 
@@ -131,6 +151,10 @@ export class SqliteRows {
   readonly #statements: Partial<Record<Query, StatementSync>> = {};
   /** The sound keys around the gap that follows the last new row. */
   #gap: readonly [before: Uint8Array, end: Uint8Array] | null = null;
+  /** The cached gaps, oldest first; `null` from a write until a read outside its transaction, which may roll back. */
+  #checked: Gap[] | null = [];
+  /** `PRAGMA data_version` from before they were cached. It changes when another connection commits. */
+  #version: unknown;
 
   /** @param table The quoted name. */
   constructor(database: DatabaseSync, table: string) {
@@ -142,41 +166,22 @@ export class SqliteRows {
   /** Returns a row for each packed key. */
   get(keys: Uint8Array<ArrayBuffer>): RawRow[] {
     const rows: RawRow[] = [];
-    eachRow(keys, (key) => {
-      const found = this.#statement("get").get(key);
-      const value = found ? bytesOf(found.value) : null;
-      if (value) checkRow(key, value, found?.sum);
-      else if (this.#hasRows(key, successorOf(key))) throw new Damage(DISORDER);
-      rows.push({ key, value });
-    });
+    this.#read(() =>
+      eachRow(keys, (key) => {
+        const found = this.#statement("get").get(key);
+        const value = found ? bytesOf(found.value) : null;
+        if (value) checkRow(key, value, found?.sum);
+        else this.#checkEmpty(key, successorOf(key));
+        rows.push({ key, value });
+      })
+    );
     return rows;
   }
 
   /** Returns a page of rows. */
   list(range: Range): ListedRow[] {
-    const { limit = Infinity, isReversed = false } = range;
-    const [start, end] = boundsOf(range);
-    const rows: ListedRow[] = [];
-    if (!this.#hasRows(start, end, isReversed)) return rows;
-    const statement = this.#statement(isReversed ? "reversed" : "range");
-    let last: Uint8Array | undefined;
-    let size = 0;
-    let isFull = false;
-    for (const row of statement.iterate(start, end)) {
-      const [key, value] = [bytesOf(row.key), bytesOf(row.value)];
-      if (last && compare(last, key) * (isReversed ? -1 : 1) >= 0) {
-        throw new Damage(DISORDER);
-      }
-      // This row has confirmed the place of the last one. For the first one, the gap does that.
-      if (isFull) return rows;
-      checkRow(key, value, row.sum);
-      rows.push({ key: last = key, value, hasSum: row.sum !== null });
-      size += key.length + value.length;
-      isFull = size >= PAGE_SIZE || rows.length >= limit;
-      if (isFull && rows.length === 1) return rows;
-    }
-    this.#checkEnd(last, isReversed ? start : end, isReversed);
-    return rows;
+    const { limit, isReversed } = range;
+    return this.#read(() => this.#walk(...boundsOf(range), limit, isReversed));
   }
 
   /** Returns the keys of `list` as JSON. That is faster, as it makes no object for each row. */
@@ -185,7 +190,11 @@ export class SqliteRows {
       prefix: encoder.encode(prefix),
       after: after === undefined ? null : encoder.encode(after),
     });
-    if (!this.#hasRows(start, end)) return encoder.encode("[]");
+
+    return this.#read(() => this.#keys(start, end, limit));
+  }
+
+  #keys(start: Uint8Array, end: Uint8Array, limit: number): Uint8Array {
     const found = this.#statement("keys").get(start, end, limit);
     const json = bytesOf(found?.keys);
     // SQLite has made both arrays.
@@ -198,14 +207,17 @@ export class SqliteRows {
         throw new Damage(DISORDER);
       }
     });
-    if (keys.length < limit) {
-      this.#checkEnd(encoder.encode(keys.at(-1) ?? ""), end);
-    }
+    const [first, last] = [keys[0], keys.at(-1)].map((key) =>
+      typeof key === "string" ? encoder.encode(key) : null
+    );
+    if (limit > 0) this.#checkEmpty(start, first ?? end);
+    if (last && keys.length < limit) this.#checkEmpty(successorOf(last), end);
     return json;
   }
 
   /** Sets and removes packed rows. The last change of a key wins. */
   apply(packed: Uint8Array<ArrayBuffer>): void {
+    this.#checked = null;
     const changes: { key: Uint8Array; value: Uint8Array | null }[] = [];
     eachRow(packed, (key, value) => changes.push({ key, value }));
     const only = changes.length === 1 ? changes[0] : undefined;
@@ -280,36 +292,106 @@ export class SqliteRows {
     if (changes < rows) throw new Damage(DISORDER);
   }
 
-  /** Checks the gap at which a range begins. Returns false if the range is empty. */
-  #hasRows(start: Uint8Array, end: Uint8Array, isReversed = false): boolean {
-    const before = this.#beside("before", isReversed ? end : start);
-    const from = this.#beside("from", isReversed ? end : start);
-    return isWithin(
-      isReversed ? before : from,
-      isReversed ? start : end,
-      isReversed,
-    );
+  /** Runs a read in one transaction. A tool's commit between its statements would look like damage. */
+  #read<T>(read: () => T): T {
+    if (this.#database.isTransaction) return read();
+    this.#checked ??= [];
+    this.#statement("begin").run();
+    try {
+      return read();
+    } finally {
+      // Some errors end the transaction.
+      if (this.#database.isTransaction) this.#statement("rollback").run();
+    }
   }
 
-  /** Checks that a range has no row beyond `last`. In Deno, an iterator ends at a damaged page without an error. */
-  #checkEnd(
-    last: Uint8Array | undefined,
-    bound: Uint8Array,
+  #checkEmpty(start: Uint8Array, end: Uint8Array): void {
+    if (this.#walk(start, end, 1).length > 0) throw new Damage(DISORDER);
+  }
+
+  /**
+   * Reads a page with three searches. It finds the `anchor`, the nearest row before the range. From there, it walks to
+   * the `stop`, the first row beyond the range or the last one of a full page. Then it counts back to the anchor: a
+   * damaged pointer can skip sound rows, and in Deno, an iterator ends at a damaged page without an error.
+   */
+  #walk(
+    start: Uint8Array,
+    end: Uint8Array,
+    limit = Infinity,
     isReversed = false,
-  ): void {
-    const next = last &&
-      (isReversed
-        ? this.#beside("before", last)
-        : this.#beside("from", successorOf(last)));
-    if (last && !isWithin(next, bound, isReversed)) return;
-    throw new Damage("some rows cannot be read");
+  ): ListedRow[] {
+    const rows: ListedRow[] = [];
+    if (this.#isKnownEmpty(start, end)) return rows;
+    const [origin, bound] = isReversed ? [end, start] : [start, end];
+    const side = isReversed ? "from" : "before";
+    const anchor = this.#beside(side, origin);
+    if (anchor && !precedes(anchor, origin, isReversed)) {
+      throw new Damage(DISORDER);
+    }
+    const query = isReversed ? "reversed" : "range";
+    const from = beyond(anchor, isReversed);
+    // For two rows, `all` is faster than an iterator.
+    const found = limit === 1
+      ? this.#statement(`${query}Two`).all(bound, from)
+      : this.#statement(query).iterate(bound, from);
+    let last = anchor;
+    let stop: Uint8Array | undefined;
+    let size = 0;
+    for (const row of found) {
+      const key = bytesOf(row.key);
+      const isNext = !last || compare(last, key) * (isReversed ? -1 : 1) < 0;
+      if (!isNext || precedes(key, origin, isReversed)) {
+        throw new Damage(DISORDER);
+      }
+      // This row has confirmed the place of the stop.
+      if (stop) break;
+      last = key;
+      if (precedes(key, bound, isReversed)) {
+        const value = bytesOf(row.value);
+        checkRow(key, value, row.sum);
+        rows.push({ key, value, hasSum: row.sum !== null });
+        size += key.length + value.length;
+        if (size >= PAGE_SIZE || rows.length >= limit) stop = key;
+      } else checkKey(stop = key, keyPartOf(row.sum));
+    }
+    const isFull = stop !== undefined && stop === rows.at(-1)?.key;
+    const between = rows.length - Number(isFull);
+    const back = keyOf(
+      this.#statement(`${side}Nth`).get(beyond(stop, !isReversed), between),
+    );
+    if (compare(back ?? END, anchor ?? END) !== 0) {
+      throw new Damage("some rows cannot be read");
+    }
+    if (!isFull && !isReversed) this.#cache([rows.at(-1)?.key ?? anchor, stop]);
+    return rows;
   }
 
+  /** Returns true if a range is in a cached gap. An unknown or changed `data_version` clears the cache. */
+  #isKnownEmpty(start: Uint8Array, end: Uint8Array): boolean {
+    const isInGap = this.#checked?.some(([before, next = END]) =>
+      (!before || compare(before, start) < 0) && compare(end, next) <= 0
+    );
+    if (!isInGap) return false;
+    const version = this.#statement("version").get()?.data_version;
+    if (version === this.#version) return true;
+    this.#version = version;
+    this.#checked = [];
+    return false;
+  }
+
+  #cache(gap: Gap): void {
+    if (this.#checked?.length === MAX_GAPS) this.#checked.shift();
+    this.#checked?.push(gap);
+  }
+
+  /** Returns the nearest key on one side, checked. Throws if the row beyond it is out of order. */
   #beside(side: Side, key: Uint8Array): Uint8Array | undefined {
-    const row = this.#statement(`${side}InOrder`).get(key, key, key);
+    const [row, next] = this.#statement(`${side}Two`).all(key);
     const found = keyOf(row);
-    if (row?.isMisplaced) throw new Damage(DISORDER);
-    return found;
+    if (!found || !next) return found;
+    const order = compare(found, bytesOf(next.key));
+    if (side === "from" ? order < 0 : order > 0) return found;
+    throw new Damage(DISORDER);
   }
 
   #statement(query: Query): StatementSync {
@@ -331,18 +413,24 @@ function bytesOf(cell: unknown): Uint8Array {
   throw new Damage("a row is not bytes");
 }
 
-/** Returns true if a key comes before the bound at which a range ends. */
-function isWithin(
-  key: Uint8Array | undefined,
+/** Returns true if a walk meets a key before it crosses a bound. */
+function precedes(
+  key: Uint8Array,
   bound: Uint8Array,
   isReversed: boolean,
 ): boolean {
-  return key !== undefined && compare(key, bound) < 0 !== isReversed;
+  return compare(key, bound) < 0 !== isReversed;
+}
+
+/** Returns the bound from which a walk goes on after a key. Without a key, it begins at an end of the table. */
+function beyond(key: Uint8Array | undefined, isReversed: boolean): Uint8Array {
+  if (isReversed) return key ?? END;
+  return key ? successorOf(key) : START;
 }
 
 /** Returns the lowest key of a range, and the first one above it. */
 function boundsOf(
-  { prefix = new Uint8Array(0), after, isReversed }: Range,
+  { prefix = START, after, isReversed }: Range,
 ): [start: Uint8Array, end: Uint8Array] {
   const end = followedBy(prefix, 255);
   if (!after) return [prefix, end];
