@@ -105,7 +105,10 @@ function positionIn(
 }
 
 /** Returns the number of leading positions for which a condition holds, by binary search. */
-function lengthWhile(length: number, holds: (i: number) => boolean): number {
+export function lengthWhile(
+  length: number,
+  holds: (i: number) => boolean,
+): number {
   let low = 0;
   for (let high = length; low < high;) {
     const middle = (low + high) >>> 1;

@@ -166,20 +166,33 @@ function fillGaps(Rows = SqliteRows): void {
 Deno.test("a damaged key misplaces no row of a larger commit", () =>
   fillGaps());
 
-/** Appends a row to a gap after one of its neighbours was damaged. */
-function appendBeside(neighbour: string, Rows = SqliteRows): void {
+/** Adds rows one by one, flips a bit at an offset from one of their keys, and expects an error from the same connection. */
+function assertNoticed(
+  Rows: typeof SqliteRows,
+  keys: readonly string[],
+  [key, offset, bit]: [key: string, offset: number, bit?: number],
+  use: (table: SqliteRows) => unknown,
+  damage = "a key has a wrong checksum",
+): void {
   using folder = tempFolder();
   const path = `${folder.path}/a.db`;
   using database = new DatabaseSync(path);
   ensureTable(database, "t");
   const table = new Rows(database, "t");
-  const add = (key: string): void =>
-    table.apply(packRows([{ key, value: Uint8Array.of(1) }]));
-  for (const key of ["key z", "key 1", "key 2", "key 3"]) add(key);
-  assertEquals(table.list({ after: null }).length, 4);
-  flip(path, fs.readFileSync(path).indexOf(neighbour) + 4);
+  for (const key of keys) add(table, key);
+  flip(path, fs.readFileSync(path).indexOf(key) + offset, bit);
   database.exec("PRAGMA shrink_memory");
-  assertThrows(() => add("key 4"), Error, "a key has a wrong checksum");
+  assertThrows(() => use(table), Error, damage);
+}
+
+function add(table: SqliteRows, key: string): void {
+  table.apply(packRows([{ key, value: Uint8Array.of(1) }]));
+}
+
+/** Appends a row to a gap after one of its neighbours was damaged. */
+function appendBeside(neighbour: string, Rows = SqliteRows): void {
+  const keys = ["key z", "key 1", "key 2", "key 3"];
+  assertNoticed(Rows, keys, [neighbour, 4], (table) => add(table, "key 4"));
 }
 
 Deno.test("the next row of a gap notices new damage beside it", () => {
@@ -201,7 +214,7 @@ function fillCheckedGaps(Rows = SqliteRows): void {
     const count = (): number =>
       table.list({ prefix: encoder.encode(key), after: null }).length;
     assertEquals([count(), count(), count()], [0, 0, 0]);
-    writer.apply(packRows([{ key, value: Uint8Array.of(1) }]));
+    add(writer, key);
     assertEquals(count(), 1);
     database.exec("BEGIN");
     table.apply(packRows([{ key, value: null }]));
@@ -230,6 +243,21 @@ Deno.test("a commit of a tool during a read is no damage", () => {
   using database = new Interrupted(`${folder.path}/a.db`);
   const { length } = new SqliteRows(database, "t").list({ after: null });
   assert(length > 0 && length < rows);
+});
+
+Deno.test("a range that reaches into a checked gap keeps its rows", () => {
+  using database = new DatabaseSync(":memory:");
+  ensureTable(database, "t");
+  const table = new SqliteRows(database, "t");
+  for (const key of KEYS) add(table, key);
+  const count = (text: string): number =>
+    table.list({ prefix: encoder.encode(text), after: null }).length;
+  // There are more gaps than the cache holds, and they come in no order.
+  for (const [n, key] of KEYS.entries()) {
+    const other = KEYS[n * 7 % KEYS.length] ?? "";
+    const ranges = [`${other}a`, `${other}b`, other, key, key.slice(0, -1)];
+    assertEquals(ranges.map(count), [0, 0, 1, 1, 10]);
+  }
 });
 
 Deno.test("further ranges in a checked gap need no search", () => {
@@ -264,15 +292,15 @@ function redirectPage(Rows = SqliteRows): void {
     fs.writeFileSync(path, bytes);
     using database = new DatabaseSync(path);
     const table = new Rows(database, "t");
-    for (const [n, key] of KEYS.entries()) {
-      try {
-        const [row] = table.list({
-          after: encoder.encode(KEYS[n - 1] ?? ""),
-          limit: 1,
-        });
-        assertEquals(row?.key, encoder.encode(key));
-      } catch (error) {
-        if (!explain(error).damage) throw error;
+    for (const [n, text] of KEYS.entries()) {
+      const key = encoder.encode(text);
+      const after = encoder.encode(KEYS[n - 1] ?? "");
+      for (const range of [{ after, limit: 1 }, { prefix: key, after: null }]) {
+        try {
+          assertEquals(table.list(range)[0]?.key, key);
+        } catch (error) {
+          if (!explain(error).damage) throw error;
+        }
       }
     }
   }
@@ -283,115 +311,111 @@ Deno.test("a row is not missed if a pointer leads to a sibling of its page", () 
 
 /** Turns the first key after a range into text, which SQLite sorts below all bytes. */
 function listBeforeText(Rows = SqliteRows): void {
-  using folder = tempFolder();
-  const path = `${folder.path}/a.db`;
-  using database = new DatabaseSync(path);
-  ensureTable(database, "t");
-  const table = new Rows(database, "t");
-  table.apply(
-    packRows(
-      KEYS.slice(0, 12).map((key) => ({ key, value: Uint8Array.of(1) })),
-    ),
+  assertNoticed(
+    Rows,
+    KEYS.slice(0, 12),
+    // The types of the three columns precede the key.
+    ["key 110", -3, 0],
+    (table) => table.keys("key 10", undefined, 11),
+    "a row has no key",
   );
-  // The types of the three columns precede the key.
-  flip(path, fs.readFileSync(path).indexOf("key 110") - 3, 0);
-  database.exec("PRAGMA shrink_memory");
-  assertThrows(() => table.keys("key 10", undefined, 11), Error);
 }
 
 /** Raises the last key of a table out of its range. */
 function listBeforeRaised(Rows = SqliteRows): void {
-  using folder = tempFolder();
-  const path = `${folder.path}/a.db`;
-  using database = new DatabaseSync(path);
-  ensureTable(database, "t");
-  const table = new Rows(database, "t");
-  table.apply(packRows([{ key: "key 1", value: Uint8Array.of(1) }]));
-  flip(path, fs.readFileSync(path).indexOf("key 1"), 2);
-  database.exec("PRAGMA shrink_memory");
-  assertThrows(
-    () => table.list({ prefix: encoder.encode("key"), after: null }),
-    Error,
-    "wrong checksum",
-  );
+  const range = { prefix: encoder.encode("key"), after: null };
+  assertNoticed(Rows, ["key 1"], ["key 1", 0, 2], (table) => table.list(range));
 }
 
-/** The code of each rule, its fault, and a test that finds it. */
+/** The module and the code of each rule, its fault, and a test that finds it. */
 const FAULTS: Record<
   string,
-  [string, string, (Rows: typeof SqliteRows) => void]
+  [string, string, string, (Rows: typeof SqliteRows) => void]
 > = {
   "a gap is not checked": [
+    "keys",
     "if (key) checkKey(key, row?.keySum);",
     "",
     (Rows) => run(33, { Rows }),
   ],
   "an insert ignores the row before it": [
+    "rows",
     'keyOf(this.#statement("before").get(key));',
     "",
     (Rows) => run(33, { Rows }),
   ],
   "an append ignores the row after it": [
+    "statements",
     "x'ff') = ? THEN",
     "x'ff') = ? OR 1 THEN",
     (Rows) => appendBeside("key z", Rows),
   ],
   "an update ignores the checksum of its key": [
+    "statements",
     "WHERE ${hasSoundKey}",
     "WHERE ${hasSoundKey} OR 1",
     (Rows) => run(396, { Rows }),
   ],
   "a new row relies on the check of a missing one": [
+    "rows",
     " || isFirst",
     "",
     (Rows) => run(11_303, { Rows, isInKey: true }),
   ],
   "a list takes text for a key": [
+    "statements",
     "typeof(key) = 'blob'",
     "1",
     listBeforeText,
   ],
   "a walk may begin before its range": [
+    "walks",
     " || precedes(key, origin, isReversed)",
     "",
     redirectPage,
   ],
   "a walk ignores the row after its range": [
+    "walks",
     "checkKey(stop = key, keyPartOf(row.sum))",
     "stop = key",
     listBeforeRaised,
   ],
   "a walk does not count back": [
+    "walks",
     "compare(back ?? END, anchor ?? END) !== 0",
     "false",
     redirectPage,
   ],
   "a checked gap outlasts a write": [
+    "walks",
     "this.#checked = null;",
     "",
     fillCheckedGaps,
   ],
   "a checked gap outlasts a rollback": [
+    "walks",
     "this.#checked = null;",
     "this.#checked = [];",
     fillCheckedGaps,
   ],
   "a checked gap outlasts the write of a tool": [
+    "walks",
     "version === this.#version",
     "true",
     fillCheckedGaps,
   ],
   "inserted rows are not counted": [
+    "rows",
     "found?.count !== rows.length",
     "false",
     fillGaps,
   ],
 };
 
-for (const [name, [code, fault, test]] of Object.entries(FAULTS)) {
+for (const [name, [module, code, fault, test]] of Object.entries(FAULTS)) {
   Deno.test(mutantTest(
     `a table returns wrong rows if ${name}`,
-    { file: "sqlite_rows.ts", folder: "../../storage/", code, fault },
+    { file: `sqlite_${module}.ts`, folder: "../../storage/", code, fault },
     ["sqlite_rows.ts"],
     (mutant) => {
       // It is a copy of that module.
