@@ -9,7 +9,7 @@ import { readOldShare } from "./heap.ts";
 const TIGHT = 0.8;
 /** Share that the next collection must not find, if the heap keeps growing as it does. */
 const FATAL = 0.9;
-/** Share from which a growing heap is relieved once an eviction has helped. Each close call risks the process. */
+/** Share from which steady growth causes an eviction if an earlier one has helped. Waiting for `FATAL` each time is risky. */
 const EARLY = 0.75;
 /** Largest share that is taken for garbage which a collection has missed. */
 const PEAK = 0.1;
@@ -47,7 +47,7 @@ export class HeapGuard {
       this.#hasHelped = true;
     }
     const isFatal = share >= TIGHT && share + trend >= FATAL;
-    const isRecurring = this.#hasHelped && share >= EARLY && growth > STEP;
+    const isRecurring = this.#hasHelped && share >= EARLY && trend > STEP;
     const isDue = (isFatal || isRecurring) &&
       share > (this.#eviction?.at ?? 0) + STEP;
     // This collection may have begun before the last eviction.

@@ -15,7 +15,8 @@ const COURSES: Record<string, [shares: number[], evictions: number[]]> = {
   ], [84, 77]],
   "an eviction that frees nothing is the last": [[91, 91, 92, 91, 92], [91]],
   "unless the heap grows further": [[91, 91, 92, 94], [91, 94]],
-  "a large drop is a success": [[60, 72, 88, 72, 80], [88, 80]],
+  "a large drop is a success": [[60, 72, 88, 72, 76, 80], [88, 80]],
+  "but later peaks evict nothing": [[60, 72, 88, 60, 77, 60, 85, 60], [88]],
   "the end of a peak is no success": [[83, 92, 83, 83, 92, 83], [92]],
   "an eviction may show only in the second collection": [[88, 91, 94, 60], [
     91,
