@@ -90,22 +90,27 @@ export function clientDriver(
     own,
     "unsafe" in client ? "unsafe" : "query",
   );
-  const query: Session["query"] = (text, values) => send(text, ...values);
-  return {
+  const driver: Driver = {
     title: "PostgreSQL",
-    query,
-    ...sharing?.allowOpenTransaction === false && {
-      async commit(expression, values, signal) {
-        const { rows, open } = await selectChecked(
-          sharing,
-          (...args) => skipFailed(() => query(...args), signal),
-          expression,
-          values,
-        );
-        if (open) throw foreignError();
-        return rows;
-      },
-    },
+    query: (text, values) => send(text, ...values),
     close: () => Promise.resolve(),
+  };
+  // Unchecked, a resent write could be lost with the application's next transaction.
+  if (sharing?.allowOpenTransaction !== false) return driver;
+  const query: Driver["query"] = (text, values, signal) =>
+    skipFailed(() => send(text, ...values), signal);
+  return {
+    ...driver,
+    query,
+    async commit(expression, values, signal) {
+      const { rows, open } = await selectChecked(
+        sharing,
+        (...args) => query(...args, signal),
+        expression,
+        values,
+      );
+      if (open) throw foreignError();
+      return rows;
+    },
   };
 }

@@ -9,10 +9,13 @@ import { until } from "./tests/_trial.ts";
 
 const { signal } = new AbortController();
 
-function driverOf(client: PostgresClient): Driver {
+function driverOf(
+  client: PostgresClient,
+  allowOpenTransaction = false,
+): Driver {
   return clientDriver(client, {
     node: { clock: systemClock(), logger: new Log() },
-    allowOpenTransaction: false,
+    allowOpenTransaction,
   });
 }
 
@@ -29,6 +32,19 @@ async function leakFailed(pool: postgresJs.Sql): Promise<void> {
   sound.release();
   leaked.release();
 }
+
+Deno.test("an unchecked statement is not resent into the application's next transaction", async () => {
+  const failed = Object.assign(new Error("is aborted"), { code: "25P02" });
+  let sent = 0;
+  const query = (): Promise<unknown> =>
+    sent++ === 0 ? Promise.reject(failed) : Promise.resolve({ rows: [] });
+  const driver = driverOf({ query }, true);
+  await assertRejects(
+    () => driver.query("select", [], signal),
+    Error,
+    "is aborted",
+  );
+});
 
 Deno.test({
   name: "a driver that hides the state of its connections",
@@ -55,23 +71,23 @@ Deno.test({
       await until(async () => (await sql(server.url, open)).length === 0);
     });
 
-    await step("reads beside a failed leak", async (pool) => {
-      await leakFailed(pool);
-      for (const n of [1, 2, 3]) {
-        const [row] = await driverOf(pool).query(
-          `select ${n} as n`,
-          [],
-          signal,
-        );
-        assertEquals(row, { n });
-      }
-    });
-
     for (const kind of ["pool", "wrapper"]) {
       const clientOf = (pool: postgresJs.Sql): PostgresClient =>
         kind === "pool"
           ? pool
           : { unsafe: (text, values) => pool.unsafe(text, values) };
+
+      await step(`reads beside a failed leak in a ${kind}`, async (pool) => {
+        await leakFailed(pool);
+        for (const n of [1, 2, 3]) {
+          const [row] = await driverOf(clientOf(pool)).query(
+            `select ${n} as n`,
+            [],
+            signal,
+          );
+          assertEquals(row, { n });
+        }
+      });
 
       await step(`commits beside a failed leak in a ${kind}`, async (pool) => {
         await leakFailed(pool);
