@@ -16,7 +16,7 @@ const MAX_TICK_AGE = 60_000;
 
 /** A method that acts on many items. */
 export interface BulkCall {
-  /** A read and a reversible change refuse nothing. A deletion also refuses a bare number, function or past `Date`. */
+  /** A read and a reversible change refuse nothing. A deletion also refuses a bare number, duration, function or past `Date`. */
   readonly effect: "read" | "reversible" | "change" | "delete";
   /** The options that it applies. */
   readonly options?: Readonly<Record<string, unknown>>;
@@ -63,6 +63,8 @@ export function checkBulk(
       report("a function", isFinal);
     } else if (typeof arg === "number" || typeof arg === "bigint") {
       report(shown(arg), isFinal && arg >= indexes);
+    } else if (isDuration(arg)) {
+      report("a duration", isFinal);
     } else if (typeof arg === "string") {
       report(shown(arg), isFinal && /^\d+$/.test(arg));
     } else if (typeof arg === "object" && arg !== null) {
@@ -86,7 +88,12 @@ export function checkBulk(
   );
 }
 
-/** Returns true for a value such as a duration, a pattern or an iterator, which has no fields that show its purpose. */
+/** Also recognizes the durations of a polyfill. */
+function isDuration(arg: unknown): boolean {
+  return Object.prototype.toString.call(arg) === "[object Temporal.Duration]";
+}
+
+/** Returns true for a value such as a pattern or an iterator, which has no fields that show its purpose. */
 function isOpaque(arg: object, options: object): boolean {
   return !isRecord(arg) && !(arg instanceof Event) &&
     !Object.keys(options).some((name) => name in arg);

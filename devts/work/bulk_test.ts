@@ -26,6 +26,9 @@ Deno.test("a bulk change refuses a filter that it cannot apply, and changes noth
     [queue, "removeAll", "waiting", 86_400_000],
     [queue, "removeAll", "waiting", 86_400_000n],
     [queue, "removeAll", "waiting", new Date(-86_400_000)],
+    [queue, "removeAll", "waiting", {
+      [Symbol.toStringTag]: "Temporal.Duration",
+    }],
     [queue, "removeAll", "waiting", () => false],
     [queue, "removeAll", "waiting", []],
     [queue, "removeAll", "waiting", {}, { olderThan: 5 }],
