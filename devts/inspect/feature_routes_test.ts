@@ -458,6 +458,16 @@ Deno.test("the routes of features", async (test) => {
     );
   });
 
+  await test.step("a listed job has its group", async () => {
+    const tenants = server.use(
+      "tenants",
+      jobs<number>({ ...stored, fair: true }),
+    );
+    await wait(tenants.add(1, { group: "acme" }));
+    const { items } = await read("ui.jobs", "name=tenants&state=ready");
+    assertEquals(items.map(({ group }) => group), ["acme"]);
+  });
+
   await test.step("a new job does not shift the next page", async () => {
     const idle = server.use("idle", jobs<number>(stored));
     await wait(

@@ -231,34 +231,65 @@ Deno.test({
   },
 });
 
+/** Asserts the groups of alerts that fire after 11 minutes. Each series has a value for each minute. */
+async function assertFiring(
+  series: Record<string, string>,
+  by: string,
+  groups: readonly string[],
+): Promise<void> {
+  const test = {
+    "interval": "1m",
+    "input_series": Object.entries(series).map(([series, values]) => ({
+      series,
+      values,
+    })),
+    "promql_expr_test": [{
+      "expr": `count by (${by}) (ALERTS{alertstate="firing"})`,
+      "eval_time": "11m",
+      "exp_samples": groups.map((group) => ({
+        labels: `{${by}="${group}"}`,
+        value: 1,
+      })),
+    }],
+  };
+  const file = await Deno.makeTempFile();
+  try {
+    const all = { "rule_files": [fileURLToPath(RULES)], "tests": [test] };
+    await Deno.writeTextFile(file, JSON.stringify(all));
+    assertEquals(await promtool(["test", "rules", file]), "");
+  } finally {
+    await Deno.remove(file);
+  }
+}
+
 Deno.test({
   name: "an alert fires if all servers are down, and not during a deploy",
   ignore: await promtool(["--version"]) === null,
-  async fn() {
-    const series = (job: string, instance: string, values: string) => ({
-      series: `devts_ready{job="${job}",instance="${instance}"}`,
-      values,
-    });
-    const test = {
-      "interval": "1m",
-      "input_series": [
-        series("web", "old", "1x4 0 stale"),
-        series("web", "new", "_x6 0 1x20"),
-        series("workers", "only", "1x4 stale"),
-      ],
-      "promql_expr_test": [{
-        "expr": 'count by (job) (ALERTS{alertstate="firing"})',
-        "eval_time": "11m",
-        "exp_samples": [{ labels: '{job="workers"}', value: 1 }],
-      }],
-    };
-    const file = await Deno.makeTempFile();
-    try {
-      const all = { "rule_files": [fileURLToPath(RULES)], "tests": [test] };
-      await Deno.writeTextFile(file, JSON.stringify(all));
-      assertEquals(await promtool(["test", "rules", file]), "");
-    } finally {
-      await Deno.remove(file);
-    }
-  },
+  fn: () =>
+    assertFiring(
+      {
+        'devts_ready{job="web",instance="old"}': "1x4 0 stale",
+        'devts_ready{job="web",instance="new"}': "_x6 0 1x20",
+        'devts_ready{job="workers",instance="only"}': "1x4 stale",
+      },
+      "job",
+      ["workers"],
+    ),
+});
+
+Deno.test({
+  name: "alerts fire for a damaged file and for labels that fail",
+  ignore: await promtool(["--version"]) === null,
+  fn: () =>
+    assertFiring(
+      {
+        "devts_ready": "1x20",
+        'devts_damaged_file{instance="sound"}': "0x20",
+        'devts_damaged_file{file="shop.db"}': "_x8 1x12",
+        'devts_label_errors_total{behaviour="orders"}': "0x8 1x12",
+        'devts_blocked_searches_total{behaviour="orders"}': "0x20",
+      },
+      "alertname",
+      ["DevtsFileDamaged", "DevtsLabelsFailing"],
+    ),
 });

@@ -75,6 +75,13 @@ Deno.test("the dashboard lists problems, the severe ones first", async () => {
   assertStringIncludes(page.text("nodes"), "does not answer in time");
 });
 
+Deno.test("the dashboard names a damaged file", async () => {
+  const page = new Page();
+  const damage = ["shop.db is damaged"];
+  await page.keep({ nodes: [node("ada", { damage })], links: [] });
+  assertEquals(page.list("problems"), ["On ada , shop.db is damaged"]);
+});
+
 Deno.test("the dashboard shows queues, failed jobs and the owners of objects", async () => {
   const page = new Page();
   // Old jobs are deleted as fast as new ones end.
