@@ -27,11 +27,11 @@ class Room extends KeyedObject {
 }
 
 const [url = "", secret = ""] = process.argv.slice(2);
-const Bun: { SQL: new (url: string, options: object) => PostgresClient } =
-  Reflect.get(globalThis, "Bun");
-const database = process.env.DRIVER === "bun"
-  ? new Bun.SQL(url, { prepare: false })
-  : url;
+const Bun: { SQL: new (url: string) => PostgresClient } = Reflect.get(
+  globalThis,
+  "Bun",
+);
+const database = process.env.DRIVER === "bun" ? new Bun.SQL(url) : url;
 const relay = process.env.RELAY === "true";
 const node = createNode({
   cluster: "shop",

@@ -209,7 +209,7 @@ export const LIBRARIES = {
     const db = knex({
       client: "pg",
       connection: () => ({ ...connection } as Knex.PgConnectionConfig),
-      pool: { min: 0, max },
+      pool: { min: Math.min(2, max), max },
       acquireConnectionTimeout: connectionTimeoutMillis,
       postProcessResponse: (result) => ({ count: result?.rowCount }),
       log: { warn() {} },
