@@ -2,6 +2,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { IS_GATE, leftOut } from "../tools/_depth.ts";
 import { isInGate } from "../tools/gate.ts";
+import { APART } from "../tools/tiers.ts";
 import { filesUnder, ROOT } from "../tools/members.ts";
 import {
   checkoutOf,
@@ -114,12 +115,25 @@ async function run(
   for (const test of tests) {
     await replaceIn(new URL(test, root), [...texts, ...RACES.get(test) ?? []]);
   }
+  const { apart = [], together = [] } = Object.groupBy(
+    tests,
+    (test) => APART.includes(test) ? "apart" : "together",
+  );
+  await runTests(root, version, ["README.md", "docs/", ...together]);
+  for (const test of apart) await runTests(root, version, [test]);
+}
+
+async function runTests(
+  root: URL,
+  version: Release,
+  files: readonly string[],
+): Promise<void> {
   const flags = ["-A", "--no-check", "--doc", "--parallel", "--config", CONFIG];
   // All its programs may still be ours, unchanged.
   if (version === PREVIOUS) flags.push("--permit-no-files");
   const limits = "--preload=./tools/_time_limits.ts";
   const { code, stdout } = await new Deno.Command(Deno.execPath(), {
-    args: ["test", ...flags, limits, "README.md", "docs/", ...tests],
+    args: ["test", ...flags, limits, ...files],
     cwd: root,
     env: { NO_COLOR: "1", TEST_TIMEOUT: `${LIMIT}` },
     stderr: "null",
