@@ -180,6 +180,7 @@ function assertNoticed(
   ensureTable(database, "t");
   const table = new Rows(database, "t");
   for (const key of keys) add(table, key);
+  assertEquals(table.list({ after: null }).length, keys.length);
   flip(path, fs.readFileSync(path).indexOf(key) + offset, bit);
   database.exec("PRAGMA shrink_memory");
   assertThrows(() => use(table), Error, damage);
