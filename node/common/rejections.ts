@@ -17,7 +17,15 @@ export type Report = (reason: unknown) => void;
 /** Returns the receiver of a rejection that it recognizes. It runs in the async context of that rejection. */
 export type Recognize = (reason: unknown) => Report | undefined;
 
+type Method = "on" | "off" | "prependListener";
+
 const { process } = globalThis;
+/**
+ * The runtime's own methods. Next.js replaces those on `process`: they put a listener behind its filter, and uninstall
+ * that filter for good when it is removed.
+ */
+const native: Partial<Record<Method, (event: string, one: Report) => unknown>> =
+  Object.getPrototypeOf(process ?? {});
 const contexts = process?.versions?.["bun"]
   ? new (process.getBuiltinModule("node:async_hooks").AsyncLocalStorage)<
     Report
@@ -38,7 +46,7 @@ const listener = Object.assign((reason: unknown): void => {
   if (process.listeners(EVENT).some((one) => !(OURS in one))) return;
   // Any listener turns the default of the runtime off.
   stopListening();
-  process.off(EVENT, listener);
+  change("off", listener);
   // Only the last copy of devts repeats it, or the copies would multiply it without end.
   if (!process.listeners(EVENT).some((one) => OURS in one)) {
     Promise.reject(reason);
@@ -54,7 +62,7 @@ const listener = Object.assign((reason: unknown): void => {
 export function guardTurn(report: Report, turn: () => void): void {
   current = report;
   turns++;
-  if (!resting && typeof process?.prependListener === "function") listen();
+  if (!resting && native.prependListener) listen();
   if (contexts) contexts.run(report, turn);
   else turn();
 }
@@ -67,10 +75,14 @@ export function endTurns(): void {
 
 /** From now on, the rejections that a function recognizes go to their receiver. Listeners of the application still hear them. */
 export function guardRejections(recognize: Recognize): void {
-  if (typeof process?.prependListener !== "function") return;
+  if (!native.prependListener) return;
   recognizers.add(recognize);
-  process.off(EVENT, listener);
-  process.prependListener(EVENT, listener);
+  change("off", listener);
+  change("prependListener", listener);
+}
+
+function change(method: Method, one: Report): void {
+  native[method]?.call(process, EVENT, one);
 }
 
 function guardAgain(): void {
@@ -85,11 +97,11 @@ function reportOf(reason: unknown): Report | undefined {
 }
 
 function listen(): void {
-  process.off(EVENT, listener);
+  change("off", listener);
   // These are the listeners of this event.
   resting = contexts ? [] : process.rawListeners(EVENT) as Report[];
-  for (const one of resting) process.off(EVENT, one);
-  process.prependListener(EVENT, listener);
+  for (const one of resting) change("off", one);
+  change("prependListener", listener);
   if (!isWatching) stopWhenQuiet();
 }
 
@@ -106,7 +118,7 @@ function stopWhenQuiet(): void {
 
 function stopListening(): void {
   if (!resting) return;
-  if (recognizers.size === 0) process.off(EVENT, listener);
-  for (const one of resting) process.on(EVENT, one);
+  if (recognizers.size === 0) change("off", listener);
+  for (const one of resting) change("on", one);
   resting = null;
 }

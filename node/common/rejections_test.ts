@@ -52,3 +52,22 @@ Deno.test("two copies of devts pass each rejection on only once", async () => {
     "ours, heard an error, ours, heard an error",
   ]);
 });
+
+Deno.test("a framework's filter stays installed, and hears no rejection of a turn", async () => {
+  // As in Next.js, the filter calls the listeners that are added later, and its removal is final.
+  const setup = `
+    const behind = [];
+    const filter = (reason) => behind.forEach((one) => one(reason));
+    process.on("unhandledRejection", filter);
+    process.on = process.prependListener = (_event, one) => behind.push(one);
+    process.off = (_event, one) => one === filter && console.log("uninstalled");
+    process.on("unhandledRejection", hear);
+    await new Promise((resolve) => {
+      setImmediate(() => guardTurn((reason) => console.log("reported", reason), () => Promise.reject("turn")));
+      setImmediate(() => resolve(endTurns()));
+    })`;
+  assertEquals(await run(setup), [
+    0,
+    "reported turn, ours, heard ours, heard foreign, ours, heard ours, heard foreign",
+  ]);
+});
