@@ -8,3 +8,4 @@ export type {
   NodeMembershipContext,
   PeriodicTimers,
 } from "./common/periodic_timers.ts";
+export type { ObservedMachine } from "./common/observed_machine.ts";

@@ -5,6 +5,7 @@
  */
 
 import type { History, Operation } from "@devts/node/testing";
+import { framed, type Palette } from "@devts/node/testing/internal";
 
 /** Contents of a picture. */
 interface RunPicture {
@@ -38,63 +39,17 @@ const LEGEND = 66;
 const SECOND = 1_000;
 const TICK = 5;
 
-const LIGHT = {
-  paper: "#fff",
-  ink: "#1f2328",
-  soft: "#59636e",
-  line: "#afb8c1",
-  one: "#2f81f7",
-  other: "#bf8700",
-  good: "#1a7f37",
-  bad: "#cf222e",
-  cut: "#cf222e",
-} as const;
-const DARK: Record<keyof typeof LIGHT, string> = {
-  paper: "#0d1117",
-  ink: "#e6edf3",
-  soft: "#9198a1",
-  line: "#4b535d",
-  one: "#4493f8",
-  other: "#d29922",
-  good: "#3fb950",
-  bad: "#f85149",
-  cut: "#f85149",
-};
-
-/** Returns the rules with these colours. Many viewers of pictures know no CSS variables. */
-function coloured(
-  { paper, ink, soft, line, one, other, good, bad, cut }: Record<
-    keyof typeof LIGHT,
-    string
-  >,
-): string {
-  return `.run .paper { fill: ${paper}; stroke: ${line}; }
-.run text { fill: ${ink}; }
-.run .note, .run .tick { fill: ${soft}; }
+function rules({ paper, soft, line, one, other, good, bad }: Palette): string {
+  return `.run .tick { text-anchor: middle; font-size: 11px; fill: ${soft}; }
 .run .one { fill: ${one}; }
 .run .other { fill: ${other}; }
 .run .nothing { fill: ${line}; }
-.run .cut { stroke: ${cut}; }
-.run .edge { stroke: ${cut}; }
-.run .ok { fill: ${paper}; stroke: ${good}; }
-.run .wait { stroke: ${good}; }
-.run .open { stroke: ${bad}; }`;
+.run .cut { stroke: ${bad}; stroke-width: 2; stroke-dasharray: 7 5; }
+.run .edge { stroke: ${bad}; stroke-width: 1; opacity: 0.5; }
+.run .ok { fill: ${paper}; stroke: ${good}; stroke-width: 2.5; }
+.run .wait { fill: none; stroke: ${good}; stroke-width: 2.5; }
+.run .open { fill: none; stroke: ${bad}; stroke-width: 2.5; }`;
 }
-
-const STYLE = `<style>
-.run { font: 13px system-ui, sans-serif; }
-.run .title { font-size: 16px; font-weight: 600; }
-.run .tick { text-anchor: middle; font-size: 11px; }
-.run .cut { stroke-width: 2; stroke-dasharray: 7 5; }
-.run .edge { stroke-width: 1; opacity: 0.5; }
-.run .ok { stroke-width: 2.5; }
-.run .wait { fill: none; stroke-width: 2.5; }
-.run .open { stroke-width: 2.5; fill: none; }
-${coloured(LIGHT)}
-@media (prefers-color-scheme: dark) {
-${coloured(DARK)}
-}
-</style>`;
 
 /**
  * Draws a run in which two nodes write to one key during a partition, with the values on each node
@@ -109,12 +64,7 @@ export function runSvg(picture: RunPicture): string {
     TOP + lane * LANE + (lane >= cut.below ? GAP : 0);
   const bottom = y(nodes.length);
   const border = y(cut.below) - GAP / 2;
-  return [
-    `<svg xmlns="http://www.w3.org/2000/svg" width="${WIDTH}" height="${height}" viewBox="0 0 ${WIDTH} ${height}" role="img" aria-label="${title}" class="run">`,
-    STYLE,
-    `<rect class="paper" width="${WIDTH}" height="${height}" rx="10"/>`,
-    `<text class="title" x="24" y="32">${title}</text>`,
-    `<text class="note" x="24" y="51">${note}</text>`,
+  return framed({ width: WIDTH, height, title, note, rules }, [
     ...[cut.from, cut.to].map((at) =>
       `<path class="edge" d="M${x(at)} ${TOP - 10}V${bottom}"/>`
     ),
@@ -126,9 +76,7 @@ export function runSvg(picture: RunPicture): string {
       } s</text>`
     ),
     ...legend(bottom + 40, nodes, cut.below),
-    "</svg>",
-    "",
-  ].join("\n");
+  ]);
 }
 
 function laneOf(

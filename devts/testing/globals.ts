@@ -18,6 +18,9 @@ type Restore = () => void;
 /** Returns the time for a call such as `new Date()`. */
 type Now = (source: string) => number;
 
+/** Tells whether `simulateApp` has replaced the globals. */
+export const SIMULATION = { isRunning: false };
+
 /** Lets `Date` and `Temporal.Now` follow the test clock. Returns a function that restores all globals. */
 export function replaceGlobals(): Restore {
   const { now: realNow } = Date;
@@ -27,13 +30,17 @@ export function replaceGlobals(): Restore {
     return TEST_TIME.now ?? realNow();
   };
   const all = [
-    replace(globalThis, "Date", dateOf(now)),
-    ...replaceTemporal(now),
+    ...replaceDate(now),
     observe(Math, "Math", "random"),
     observe(crypto, "crypto", "randomUUID"),
     observe(crypto, "crypto", "getRandomValues"),
   ];
   return () => all.forEach((restore) => restore());
+}
+
+/** Lets `Date` and `Temporal.Now` follow a function. */
+export function replaceDate(now: Now): Restore[] {
+  return [replace(globalThis, "Date", dateOf(now)), ...replaceTemporal(now)];
 }
 
 function dateOf(now: Now): DateConstructor {
@@ -76,7 +83,8 @@ function observe(object: object, title: string, name: string): Restore {
   });
 }
 
-function replace(object: object, name: string, value: unknown): Restore {
+/** Replaces a property of a global object. */
+export function replace(object: object, name: string, value: unknown): Restore {
   const before = Object.getOwnPropertyDescriptor(object, name);
   Object.defineProperty(object, name, {
     value,

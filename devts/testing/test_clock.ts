@@ -4,7 +4,7 @@
  */
 import { systemClock } from "@devts/routing/clock";
 import { quoted, TEST_TIME, type TimedScope } from "@devts/node/internal";
-import { replaceGlobals } from "./globals.ts";
+import { replaceGlobals, SIMULATION } from "./globals.ts";
 
 /** Number of turns of the event loop without work after which no message is under way in `memory()`. */
 const QUIET_TURNS = 8;
@@ -99,6 +99,11 @@ export function testClock(
   if (TEST_TIME.now !== null) {
     throw new Error(
       "Cannot start a test clock: the last one was not disposed. Write `using clock = testClock()`, and run such tests one after the other",
+    );
+  }
+  if (SIMULATION.isRunning) {
+    throw new Error(
+      "Cannot start a test clock during simulateApp: use sim.skip() in it, and run other tests after it",
     );
   }
   const time = start instanceof Date ? start.getTime() : start;

@@ -41,7 +41,7 @@ let turns = 0;
 let isWatching = false;
 
 const listener = Object.assign((reason: unknown): void => {
-  const report = (contexts ? contexts.getStore() : current) ?? reportOf(reason);
+  const report = reportOf(reason);
   if (report) return report(reason);
   if (process.listeners(EVENT).some((one) => !(OURS in one))) return;
   // Any listener turns the default of the runtime off.
@@ -81,6 +81,11 @@ export function guardRejections(recognize: Recognize): void {
   change("prependListener", listener);
 }
 
+/** Returns true in a listener if devts handles this rejection, so that it would not end the process. */
+export function isGuardedRejection(reason: unknown): boolean {
+  return reportOf(reason) !== undefined;
+}
+
 function change(method: Method, one: Report): void {
   native[method]?.call(process, EVENT, one);
 }
@@ -90,6 +95,8 @@ function guardAgain(): void {
 }
 
 function reportOf(reason: unknown): Report | undefined {
+  const ofTurn = contexts ? contexts.getStore() : current;
+  if (ofTurn) return ofTurn;
   for (const recognize of recognizers) {
     const report = recognize(reason);
     if (report) return report;
@@ -120,5 +127,5 @@ function stopListening(): void {
   if (!resting) return;
   if (recognizers.size === 0) change("off", listener);
   for (const one of resting) change("on", one);
-  resting = null;
+  [resting, current] = [null, undefined];
 }

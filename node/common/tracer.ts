@@ -26,6 +26,8 @@ export interface Thrown {
 
 /** Records spans. A span ends when its work returns, or when the promise that it returns settles. */
 export interface Tracer {
+  /** With `true`, a method also gets a span of its own if its caller is on the same node. */
+  readonly resumesLocalCalls?: boolean;
   /** Runs work in a child of the current span. */
   start<T>(
     operation: "call" | "add" | "start" | "publish",

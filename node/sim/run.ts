@@ -154,6 +154,12 @@ export async function simulateStore<S>(
       `Cannot simulate ${nodes} nodes: the number must be 2 to 26`,
     );
   }
+  const unknown = options.troubles?.find((one) => !FAULT_KINDS.includes(one));
+  if (unknown !== undefined && !options.script) {
+    throw new RangeError(
+      `Cannot simulate the trouble "${unknown}": use ${FAULT_KINDS.join(", ")}`,
+    );
+  }
   let history: History = [];
   let acknowledged = 0;
   const ids = Array.from({ length: nodes }, (_, i) => `n${i}`);

@@ -46,6 +46,7 @@ export abstract class Host implements VirtualHost {
   runs = 0;
   /** Number of pending timers of the current run. */
   timers = 0;
+  protected onEvent: (() => void) | undefined;
   #pausedUntil = -Infinity;
   #busyUntil = -Infinity;
   /** Computing time of each event, in ms. */
@@ -152,6 +153,7 @@ export abstract class Host implements VirtualHost {
       if (event === undefined) return this.#clearBacklog();
       this.#next++;
       this.#execute(event);
+      if (this.onEvent) return void this.world.plan(0, () => this.wake());
     }
   }
 
@@ -213,6 +215,7 @@ export abstract class Host implements VirtualHost {
     world.trace.time(world.heap.now);
     event.hash();
     if (world.trace.isRecorded) world.record(event.describe());
+    this.onEvent?.();
     this.#isHandling = true;
     try {
       event.perform();

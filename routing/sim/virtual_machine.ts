@@ -1,3 +1,4 @@
+import type { ObservedMachine } from "../common/observed_machine.ts";
 import {
   SimListener,
   SimTransport,
@@ -35,12 +36,13 @@ export class MachineHost extends WiredHost
     world: World,
     index: number,
     id: NodeId,
-    options: VirtualMachineOptions,
+    options: VirtualMachineOptions & ObservedMachine,
     listeners: Map<string, SimListener>,
   ) {
     super(world, index, id, options.clock);
     this.listeners = listeners;
     this.#options = options;
+    this.onEvent = options.onEvent;
     this.#run = this.#begin();
   }
 

@@ -484,7 +484,11 @@ export class Calls implements CallTarget {
     const caller = this.#caller;
     const id = { caller, number, lowest: number, received: NONE, timeout };
     const list = this.#encoder.decodeList(args);
-    return own.call(key, withHandler(id, handlerLine), method, list);
+    const sent = withHandler(id, handlerLine);
+    const { tracer, runner } = this.#context;
+    if (!tracer?.resumesLocalCalls) return own.call(key, sent, method, list);
+    const run = (): Reply | Promise<Reply> => own.call(key, sent, method, list);
+    return runner.traced(tracer.inject(), method, run);
   }
 
   /** Waits for the reply of an object of this node. */
@@ -541,7 +545,7 @@ export class Calls implements CallTarget {
       const run = (): Reply | Promise<Reply> =>
         here.call(key, id, method, list);
       // Another request may trigger a retry, or release a held call.
-      const reply = isLater
+      const reply = isLater || this.#context.tracer?.resumesLocalCalls
         ? outsideRequest(() => runner.traced(call.trace, method, run))
         : run();
       return this.#await(call, epoch, now, reply);

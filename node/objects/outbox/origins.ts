@@ -25,6 +25,11 @@ export function newOrigin(): string {
   return prefix + hexOf(counter = counter + 1 >>> 0);
 }
 
+/** Lets the next origin draw new random digits, so that a simulated run neither depends on others nor affects them. */
+export function resetOrigins(): void {
+  counter = 0;
+}
+
 /** The origins of what one attempt or one durable call publishes. */
 export class Origins {
   readonly #cause: string;
