@@ -44,7 +44,7 @@ const OPTIONS: Readonly<Record<keyof AnyOptions, Rule>> = {
   ],
   servers: whole(100),
   seeds: whole(1e9),
-  seed: whole(1e9),
+  seed: whole(2 ** 32),
   timeLimit: [
     "a number of ms above 0",
     (value) => typeof value === "number" && value > 0,

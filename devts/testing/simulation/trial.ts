@@ -128,7 +128,9 @@ class Trial implements Director, Run {
     const name = nameOf(moment);
     // A call that has left a server still arrives.
     if (remark && (server.isAlive || this.loop.place !== server)) {
-      this.#cluster.journal.note(server.id, { ...remark, key: name });
+      const text = remark.text +
+        (server.isAlive ? "" : ", sent before it died");
+      this.#cluster.journal.note(server.id, { ...remark, text, key: name });
     }
     if (this.#phase !== "run" || !server.isAlive) return;
     const nth = (this.#counts.get(name)?.count ?? 0) + 1;

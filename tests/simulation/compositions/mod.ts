@@ -1,0 +1,234 @@
+/**
+ * Simulates random trees with expiry and operators. A tree that is done has booked each leaf once, and a saga that has
+ * compensated has booked none.
+ */
+import type { Node } from "@devts/devts";
+import { type App, mount } from "@devts/devts/define";
+import {
+  type AppReport,
+  simulateApp,
+  type SimulateAppOptions,
+  type Simulation,
+} from "@devts/devts/testing";
+import { ChildRestartError } from "@devts/devts/workflows";
+import { propertiesOf } from "@devts/node/internal";
+import type { PGlite } from "@electric-sql/pglite";
+import { MemoryFile } from "../../../devts/backup/_memory_file.ts";
+import { backupWith } from "../../../devts/backup/backup.ts";
+import { unfreeze } from "../../../devts/backup/freeze.ts";
+import { restoreWith } from "../../../devts/backup/restore.ts";
+import { featuresOf, type Retention } from "./features.ts";
+import {
+  hasTimeout,
+  leavesOf,
+  pick,
+  rootOf,
+  shapeOf,
+  type Tree,
+  treeOf,
+} from "./trees.ts";
+
+const TREES = 10;
+const HOUR = 3_600_000;
+
+type Shop = App<ReturnType<typeof featuresOf>> & { readonly node: Node };
+type Sim = Simulation<Shop, Service>;
+type Action = (sim: Sim) => Promise<unknown>;
+
+/** How the data is stored, and whether it goes back in time. */
+export type Setting = "disks" | "copied disks" | "backups" | PGlite;
+
+class Service implements Retention {
+  readonly keep: number = pick([1_000, 5_000, HOUR]);
+  readonly keepFailed: number = pick([2_000, 10_000, HOUR]);
+  isDown = true;
+  /** `true` once an operator has retried a child. That may finish and expire, so to restart it would repeat its work. */
+  hasRetriedChild = false;
+
+  ask(_id: string, isFlaky: boolean): Promise<void> {
+    return isFlaky && this.isDown && Math.random() < 0.6
+      ? Promise.reject(new Error("the service is down"))
+      : Promise.resolve();
+  }
+}
+
+/** Returns an action that applies a method to some of the runs or jobs in a state. */
+function onSome(
+  method: "cancel" | "remove" | "retry",
+  feature: "roots" | "parts" | "sagas" | "tasks",
+  state: "running" | "done" | "failed",
+): [string, Action] {
+  return [`${method} ${state} ${feature}`, async (sim) => {
+    const all = await sim.request(
+      "list",
+      (app) => Array.fromAsync<{ id: string }>(app[feature].list(state)),
+    );
+    // A run whose parent has handled its failure must not be retried.
+    const some = all.filter((one) =>
+      !(method === "retry" && propertiesOf(one).handling) && Math.random() < 0.7
+    );
+    if (method === "retry" && feature !== "roots" && some.length > 0) {
+      sim.env.hasRetriedChild = true;
+    }
+    await Promise.allSettled(some.map(({ id }) =>
+      sim.request<unknown>(
+        `${method} ${feature} ${id.length > 30 ? id.slice(-6) : id}`,
+        (app) => app[feature][method](id),
+        { attempts: 1 },
+      )
+    ));
+  }];
+}
+
+const ACTIONS: readonly [[string, Action], ...[string, Action][]] = [
+  onSome("cancel", "sagas", "running"),
+  onSome("cancel", "tasks", "running"),
+  onSome("remove", "tasks", "failed"),
+  onSome("remove", "tasks", "done"),
+  onSome("remove", "sagas", "done"),
+  onSome("remove", "parts", "done"),
+  onSome("retry", "roots", "failed"),
+  onSome("retry", "parts", "failed"),
+  onSome("retry", "sagas", "failed"),
+  [
+    "cancel a root",
+    (sim) => sim.request("cancel r1", (app) => app.roots.cancel("r1")),
+  ],
+  [
+    "retry all jobs",
+    (sim) => sim.request("retry-all", (app) => app.tasks.retryAll()),
+  ],
+  ["seek", (sim) => sim.request("seek", (app) => app.mirror.seek("start"))],
+];
+
+/** Backs the cluster up at a random time, and restores that backup a little later. */
+async function goBack(sim: Sim): Promise<void> {
+  const file = new MemoryFile();
+  await sim.sleep(4_000 * Math.random());
+  await sim.request("backup", async ({ node }) => {
+    // An interrupted attempt may have left the cluster frozen.
+    await unfreeze(node);
+    await backupWith(file, node, "file", { freeze: true });
+  });
+  await sim.sleep(2_000 * Math.random());
+  await sim.request(
+    "restore",
+    ({ node }) => restoreWith(file, node, "file", { overwrite: true }),
+  );
+}
+
+async function play(sim: Sim, setting: Setting): Promise<Tree[]> {
+  const hasSql = typeof setting === "object";
+  const trees = Array.from(
+    { length: TREES },
+    (_, n) => treeOf(`r${n + 1}`, 2, n % 4 === 0, hasSql),
+  );
+  // Beside the aimed actions, each seed has a few favourites that come again and again.
+  const habits = [pick(ACTIONS), pick(ACTIONS), pick(ACTIONS)] as const;
+  for (let n = 0; n < 20; n++) {
+    sim.sleep(10_000 * Math.random() ** 2).then(() => pick(habits)[1](sim));
+  }
+  await Promise.all([
+    setting === "backups" && goBack(sim),
+    ...trees.map(async (tree) => {
+      const { id } = tree;
+      await sim.sleep(2_000 * Math.random());
+      await sim.request(`start ${id}`, (app) => app.roots.start(tree, { id }));
+    }),
+  ]);
+  await sim.sleep(4_000);
+  sim.env.isDown = false;
+  await repair(sim, trees.filter(({ isSaga }) => !isSaga));
+  return trees;
+}
+
+/** Plays the support team. A saga that has compensated must start anew, so it is removed before its parent's retry. */
+async function repair(sim: Sim, trees: readonly Tree[]): Promise<void> {
+  const open = new Set(trees.filter((tree) => !hasTimeout(tree)));
+  for (let round = 0; round < 3 || open.size > 0 && round < 60; round++) {
+    for (const tree of round < 3 ? trees : open) {
+      await sim.request(`repair ${tree.id}`, async (app) => {
+        const { state = "done" } = await app.roots.get(tree.id) ?? {};
+        if (state === "done") open.delete(tree);
+        if (state !== "failed") return;
+        for await (const { id } of app.sagas.list("failed")) {
+          await app.sagas.remove(id);
+        }
+        await app.roots.retry(tree.id, { restart: !sim.env.hasRetriedChild });
+      }, { attempts: 1 }).catch((error) => {
+        if (error instanceof ChildRestartError) open.delete(tree);
+      });
+    }
+    await sim.sleep(2_500);
+  }
+  for (const tree of open) {
+    throw new Error(`no retry finishes ${tree.id}: ${shapeOf(tree)}`);
+  }
+}
+
+async function audit(
+  app: Shop,
+  trees: readonly Tree[],
+  db: PGlite | undefined,
+  mayLose: boolean,
+): Promise<void> {
+  const { rows = [] } = await db?.query<{ leaf: string; n: number }>(
+    "select leaf, sum(n)::int as n from cents group by leaf",
+  ) ?? {};
+  for (const tree of trees) {
+    const { state = "missing" } = await app.roots.get(tree.id) ?? {};
+    const fail = (text: string): never => {
+      throw new Error(`${tree.id} is ${state}, and ${text}: ${shapeOf(tree)}`);
+    };
+    if (/running|blocked/.test(state) || state === "missing" && !mayLose) {
+      fail("has not ended");
+    }
+    const booked = await app.ledger.get(tree.id).all();
+    const allowed: unknown[] = state === "done"
+      ? [1]
+      : tree.isSaga
+      ? [0]
+      : [0, 1];
+    for (const { id, kind } of leavesOf(tree)) {
+      const n = booked[id] ?? rows.find(({ leaf }) => leaf === id)?.n ?? 0;
+      if (!allowed.includes(n)) fail(`the ${kind} ${id} has booked ${n}`);
+    }
+  }
+  for (const flow of [app.parts, app.sagas]) {
+    for (const state of ["running", "blocked"] as const) {
+      for await (const { id } of flow.list(state)) {
+        throw new Error(`a child of ${rootOf(id)} is still ${state}: ${id}`);
+      }
+    }
+  }
+  const mirrored = await app.ledger.get("mirror").all();
+  for await (const { data } of app.events.read({ follow: false })) {
+    if (!mirrored[data.id]) throw new Error(`the mirror lacks ${data.id}`);
+  }
+}
+
+export function simulateCompositions(
+  setting: Setting,
+  more: Pick<
+    SimulateAppOptions<never, never, never, never>,
+    "seed" | "seeds" | "servers" | "log"
+  >,
+): Promise<AppReport> {
+  const database = typeof setting === "object" ? setting : undefined;
+  return simulateApp({
+    ...more,
+    database,
+    ...setting === "copied disks" &&
+      { faults: ["restore", "restore", "crash", "pause", "deploy"] },
+    env: () => new Service(),
+    async setup(node, { env, db }): Promise<Shop> {
+      await db?.exec("create table if not exists cents (leaf text, n int)");
+      const app = mount(node, featuresOf(env), { env: { ask: env.ask, db } });
+      return { ...app, node };
+    },
+    actions: Object.fromEntries(ACTIONS),
+    run: (sim) => play(sim, setting),
+    check: (app, { result, db }) =>
+      audit(app, result, db, !database && setting !== "disks"),
+  });
+}

@@ -1,0 +1,21 @@
+/** Tests `simulateApp` with applications that have one mistake each, and with their corrected twins. */
+import { IS_GATE, leftOut } from "../../tools/_depth.ts";
+import { testSeeds } from "../harness/seeds.ts";
+import { acceptsTwin, casesOf, findsMistake } from "./apps/mod.ts";
+
+/** Number of simulated seeds for each seed of a test. They share the run without faults. */
+const BATCH = 3;
+
+for (const one of casesOf(false)) {
+  const [name] = one;
+  if (!casesOf(IS_GATE).includes(one)) {
+    Deno.test(leftOut(`simulateApp explains ${name}`));
+    continue;
+  }
+  Deno.test(`simulateApp explains ${name}`, () => findsMistake(one));
+  testSeeds(
+    `simulateApp accepts the twin of ${name}`,
+    IS_GATE ? 1 : 4,
+    (seed) => acceptsTwin(one, 1 + BATCH * (seed - 1), BATCH),
+  );
+}

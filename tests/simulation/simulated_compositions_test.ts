@@ -1,0 +1,33 @@
+/** Checks the totals of random compositions of all features, under the faults of `simulateApp`. */
+import { PGlite } from "@electric-sql/pglite";
+import { IS_GATE, leftOut } from "../../tools/_depth.ts";
+import { testSeeds } from "../harness/seeds.ts";
+import { type Setting, simulateCompositions } from "./compositions/mod.ts";
+
+/** Number of simulated seeds for each seed of a test. They share the run without faults. */
+const BATCH = IS_GATE ? 2 : 4;
+
+async function simulate(setting: Setting, seed: number): Promise<void> {
+  await simulateCompositions(setting, {
+    seed: 1 + BATCH * (seed - 1),
+    seeds: BATCH,
+    servers: seed % 3 === 0 ? 1 : 3,
+    log() {},
+  });
+}
+
+const title = (setting: string): string =>
+  `compositions keep their totals with ${setting}`;
+
+testSeeds(title("disks"), IS_GATE ? 1 : 3, (seed) => simulate("disks", seed));
+
+if (IS_GATE) Deno.test(leftOut(title("restores, and with PGlite")));
+else {
+  for (const setting of ["copied disks", "backups"] as const) {
+    testSeeds(title(setting), 1, (seed) => simulate(setting, seed));
+  }
+  testSeeds(title("PGlite"), 1, async (seed) => {
+    const database = await PGlite.create();
+    await simulate(database, seed).finally(() => database.close());
+  });
+}
