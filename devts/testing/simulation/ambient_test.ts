@@ -1,0 +1,130 @@
+import {
+  assert,
+  assertEquals,
+  assertNotEquals,
+  assertRejects,
+} from "@std/assert";
+import { AsyncLocalStorage } from "node:async_hooks";
+import nodeCrypto from "node:crypto";
+import { readFile } from "node:fs/promises";
+import process from "node:process";
+import timers from "node:timers/promises";
+import { newOrigin } from "@devts/node/objects/internal";
+import { failureOf, type Options, simulate } from "./_support.ts";
+
+/** Returns all that a simulation replaces. */
+function globals(): unknown[] {
+  return [
+    ...[globalThis, Math, performance, crypto, crypto.subtle, AbortSignal]
+      .flatMap((object) =>
+        Object.values(Object.getOwnPropertyDescriptors(object))
+      )
+      .map(({ value }) => value),
+    ...[fetch, setImmediate, Temporal.Now.instant, timers.setTimeout],
+    ...[nodeCrypto.randomUUID, nodeCrypto.randomBytes],
+    ...process.listeners("unhandledRejection"),
+  ];
+}
+
+Deno.test("the globals are restored after a pass, a failure and an error of the simulator", async () => {
+  const listener = (): void => {};
+  process.on("unhandledRejection", listener);
+  try {
+    // The runtime defines some globals at their first use.
+    await simulate();
+    const before = globals();
+    await simulate();
+    await failureOf({ check: () => assert(false) });
+    await assertRejects(() => simulate({ picture: "/no/such/folder/run.svg" }));
+    const after = globals();
+    assertEquals(after.length, before.length);
+    assertEquals(after.filter((one, at) => !Object.is(one, before[at])), []);
+  } finally {
+    process.off("unhandledRejection", listener);
+  }
+});
+
+Deno.test("a seed determines time, randomness and ids", async () => {
+  async function valuesOf(seed: number): Promise<unknown> {
+    let values: unknown;
+    await simulate({
+      seed,
+      seeds: 1,
+      async run(sim) {
+        values = await sim.request("draw", async () => [
+          [Date.now(), `${Temporal.Now.instant()}`, performance.now()],
+          [Math.random(), crypto.randomUUID(), nodeCrypto.randomUUID()],
+          [
+            crypto.getRandomValues(new Uint32Array(2)),
+            nodeCrypto.randomBytes(4),
+          ],
+          [
+            await crypto.subtle.digest("SHA-256", new Uint8Array(1e5)),
+            Date.now(),
+          ],
+          newOrigin(),
+        ]);
+      },
+    });
+    return values;
+  }
+  const first = await valuesOf(1);
+  const real = newOrigin();
+  assertEquals(await valuesOf(1), first);
+  assertNotEquals(await valuesOf(2), first);
+  // Production must not go on with the digits of a seed.
+  await valuesOf(1);
+  assertNotEquals(newOrigin(), real);
+});
+
+Deno.test("timers follow simulated time, and keep their async context", async () => {
+  const context = new AsyncLocalStorage<string>();
+  await simulate({
+    async run(sim) {
+      const start = performance.now();
+      const fired: string[] = [];
+      const note = (what: unknown): unknown =>
+        fired.push(`${what} ${Math.round(performance.now() - start)}`);
+      context.run(
+        "timeout",
+        () => setTimeout(() => note(context.getStore()), 30),
+      );
+      clearTimeout(setTimeout(note, 10, "cancelled"));
+      const interval = setInterval(note, 40, "interval");
+      setImmediate(note, "immediate");
+      const signal = AbortSignal.timeout(50);
+      timers.setTimeout(60_000, null, { signal }).catch(({ name }) =>
+        note(name)
+      );
+      timers.setTimeout(60, "sleep").then(note);
+      await sim.sleep(100);
+      clearInterval(interval);
+      await sim.sleep(100);
+      assertEquals(fired, [
+        ...["immediate 0", "timeout 30", "interval 40", "AbortError 50"],
+        ...["sleep 60", "interval 80"],
+      ]);
+    },
+  });
+});
+
+Deno.test("a simulation that waits for real I/O does not pass, and names the code", async () => {
+  const reads: Promise<unknown>[] = [];
+  function read(): Promise<undefined> {
+    const text = readFile(new URL(import.meta.url));
+    reads.push(text);
+    return text.then(() => undefined);
+  }
+  const waits: Record<string, Options<undefined>> = {
+    "setup()": { setup: async (node) => ({ node, env: await read() }) },
+    "run()": { run: read },
+    "check()": { check: read },
+    '"load l1"': { run: (sim) => sim.request("load l1", read) },
+    "fetch()": { run: () => fetch("http://127.0.0.1:1").catch(() => {}) },
+  };
+  for (const [who, options] of Object.entries(waits)) {
+    const text = `${who} has waited for real I/O`;
+    await assertRejects(() => simulate(options), Error, text);
+    await Promise.all(reads);
+  }
+});
