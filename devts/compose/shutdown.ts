@@ -87,7 +87,8 @@ let status = 0;
  * one of its responses is an open stream, others can be cut off at the exit.
  *
  * Further signals within 1 s have no effect, because a terminal and a task runner may both
- * send one. After that, another signal ends the process at once.
+ * send one. After that, another signal ends the process at once. If other code calls `process.exit` before
+ * a node has drained, as the signal listener of Next.js does, that node logs a warning.
  *
  * @example
  * ```ts
@@ -159,6 +160,21 @@ function stop(): void {
   leave([...nodes]).finally(() => process.exit(status));
 }
 
+/** Runs before the other listeners of a signal, as they may exit before `stop` is called. Deno ignores that order. */
+function watchExit(): void {
+  // `Deno.exit` emits only this event.
+  if (typeof Deno !== "undefined") addEventListener("unload", warnOfExit);
+  else globalThis.process.off("exit", warnOfExit).on("exit", warnOfExit);
+}
+
+function warnOfExit(): void {
+  for (const { node } of nodes) {
+    loggerOf(node).warn(
+      "the process exits before this node has drained, so its running work is cut off and may run again; let only exitOnSignal() exit after a signal: move the work of other listeners to its option `before`, and start Next.js with NEXT_MANUAL_SIG_HANDLE=true",
+    );
+  }
+}
+
 /** Ends the work of the application: first that which needs the nodes, then the nodes. */
 async function leave(all: readonly Leaving[]): Promise<void> {
   const start = performance.now();
@@ -198,10 +214,16 @@ function saysClosed(error: unknown): boolean {
 
 // An import of `node:process` would delay the start of each program by 10 ms, and take 2.5 MB.
 function listen(): void {
-  for (const signal of SIGNALS) globalThis.process.on(signal, stop);
+  for (const signal of SIGNALS) {
+    globalThis.process.prependListener(signal, watchExit);
+    globalThis.process.on(signal, stop);
+  }
 }
 
 /** Restores the default: a signal ends the process at once. */
 function ignore(): void {
-  for (const signal of SIGNALS) globalThis.process.off(signal, stop);
+  for (const signal of SIGNALS) {
+    globalThis.process.off(signal, watchExit);
+    globalThis.process.off(signal, stop);
+  }
 }

@@ -462,3 +462,45 @@ Deno.test({
     assertEquals(code, 0);
   },
 });
+
+/** Returns a program with a further listener, which signals itself from a handler. That ends only if `isShort`. */
+function hosted(listener: string, isShort: boolean): string {
+  return `
+    import { createNode, exitOnSignal } from "@devts/devts";
+    const node = createNode({ cluster: "demo", logLevel: "warn" });
+    process.on("SIGTERM", ${listener});
+    const told = Promise.withResolvers();
+    exitOnSignal(node, { timeout: 60_000, before: told.resolve });
+    node.on("work", () => {
+      Deno.kill(Deno.pid, "SIGTERM");
+      return ${isShort} ? told.promise : new Promise(() => {});
+    });
+    await node.listen("tcp://127.0.0.1:0");
+    node.send(node.id, "work");`;
+}
+
+for (
+  const [what, listener, isCut, status] of [
+    ["calls process.exit", "() => setTimeout(process.exit, 0, 143)", true, 143],
+    ["calls Deno.exit", "() => setTimeout(Deno.exit, 0, 143)", true, 143],
+    ["drains", "() => node.drain().then(() => process.exit(0))", false, 0],
+    ["does not exit", "() => {}", false, 0],
+  ] as const
+) {
+  Deno.test({
+    name: `the log ${
+      isCut ? "warns" : "is silent"
+    } if another listener ${what}`,
+    ignore: Deno.build.os === "windows",
+    async fn() {
+      const { code, stderr } = await new Deno.Command(Deno.execPath(), {
+        args: ["eval", "--no-check", hosted(listener, !isCut)],
+        cwd: new URL(".", import.meta.url),
+        signal: AbortSignal.timeout(60_000),
+      }).output();
+      const log = new TextDecoder().decode(stderr);
+      const warnings = log.match(/exits before .* NEXT_MANUAL_SIG_HANDLE/g);
+      assertEquals([code, warnings?.length ?? 0], [status, isCut ? 1 : 0], log);
+    },
+  });
+}
