@@ -48,6 +48,17 @@ const names = {
     ),
 };
 
+/** Makes each module that uses `Symbol.dispose` or `Symbol.asyncDispose` first define them where they are missing. */
+const symbols = {
+  name: "symbols",
+  transform(code, file) {
+    const source = fileAt("devts/compose/browser_symbols.ts");
+    const isUser = /\bSymbol\.(?:asyncD|d)ispose\b/.test(code);
+    if (!isUser || file === source || !/(?<!\.d)\.ts$/.test(file)) return null;
+    return `${code}\nimport ${JSON.stringify(source)};`;
+  },
+};
+
 /** Returns the licences of the packages that own these files, each text once. */
 function notices(files) {
   const folders = files.flatMap((file) =>
@@ -93,7 +104,7 @@ const bundle = await rolldown({
   resolve: { mainFields: ["module", "main"] },
   transform: { target: "node22" },
   tsconfig: false,
-  plugins: [resolver, dts({ generator, tsconfig: false }), names],
+  plugins: [resolver, dts({ generator, tsconfig: false }), symbols, names],
 });
 const { output } = await bundle.write({
   dir: fileURLToPath(dist),
