@@ -151,7 +151,13 @@ export const ALLOWED: readonly Allowed[] = [
     "devts/compose/browser_symbols.ts",
     "patch",
     1,
-    "Some browsers lack `Symbol.dispose`.",
+    "Some browsers, and the contexts of `node:vm` in Node.js 22, lack `Symbol.dispose`.",
+  ],
+  [
+    "devts/define/errors.ts",
+    "patch",
+    1,
+    "Only the class on the right of `instanceof` can accept the errors of its copy in another bundle.",
   ],
   [
     "devts/documents/client.ts",

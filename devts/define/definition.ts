@@ -24,6 +24,8 @@ export type MethodCall<Handle> = (
 /** One call of `mount`, as its definitions see it. */
 export interface Mount {
   readonly env: unknown;
+  /** Resolves once the node has closed. A scope has none. */
+  readonly closed: Promise<unknown> | undefined;
   /** Adds a feature to the node. Unless `isDefined` is false, it refuses unknown options, and its errors keep their classes. */
   use<Handle>(
     name: string,
@@ -55,6 +57,7 @@ export interface Parts<Handle = unknown> {
   readonly at?: Partial<Record<Verb, MethodCall<Handle>>>;
 }
 
+/** Other copies of devts recognize a definition by the description of this symbol. */
 const PARTS = Symbol("parts");
 
 /** The result of `at(key)`. */
@@ -85,6 +88,13 @@ export function definitionOf<Handle, D extends Definition>(
 /** Returns true if a value is a definition. */
 export function isDefinition(value: unknown): value is Definition {
   return PARTS in propertiesOf(value);
+}
+
+/** Returns true if a value is a definition of another copy of devts. */
+export function isForeignDefinition(value: unknown): boolean {
+  return Object.getOwnPropertySymbols(propertiesOf(value)).some((key) =>
+    key !== PARTS && key.description === PARTS.description
+  );
 }
 
 /** Returns the implementation of a definition. */

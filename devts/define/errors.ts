@@ -2,6 +2,8 @@
 import {
   declareErrorClass,
   isKnownName,
+  isRestoredAs,
+  type Properties,
   propertiesOf,
   quoted,
 } from "@devts/node/internal";
@@ -41,6 +43,9 @@ export interface DefineErrors {
    * Declares error classes, as in `define.errors({ SoldOut })`. When this definition is mounted, their errors arrive
    * as these classes from defined objects, jobs, steps and runs. The keys are stored with errors, so keep them.
    *
+   * Bundlers and hot reloading make further copies of a class. So while a class is not mounted itself, `instanceof`
+   * also accepts the errors that arrive under its key.
+   *
    * @example
    * ```ts ignore
    * class SoldOut extends Error {}
@@ -51,6 +56,9 @@ export interface DefineErrors {
     classes: Classes,
   ): Definition<Classes, unknown>;
 }
+
+/** The number of open nodes that have mounted a class, by its prototype. */
+const mounts = new WeakMap<object, number>();
 
 export const defineErrors: DefineErrors["errors"] = (classes) => {
   const entries = Array.isArray(classes) || typeof classes !== "object"
@@ -65,8 +73,37 @@ export const defineErrors: DefineErrors["errors"] = (classes) => {
     entries.map(([name, Class]) => [name, prototypeOf(name, Class)]),
   );
   errors.forEach((prototype, name) => declareErrorClass(name, prototype));
-  return definitionOf({ name: "errors", errors, use: () => classes });
+  entries.forEach(([, Class]) => acceptCopies(propertiesOf(Class)));
+  const count = (change: number): void =>
+    errors.forEach((one) => mounts.set(one, (mounts.get(one) ?? 0) + change));
+  return definitionOf({
+    name: "errors",
+    errors,
+    use({ closed }) {
+      count(1);
+      closed?.then(() => count(-1));
+      return classes;
+    },
+  });
 };
+
+/**
+ * Lets `instanceof` accept the errors of the mounted copy of a class. A class that is mounted itself is no such copy:
+ * two nodes may have different classes with one key. A class that is frozen, or has its own rule, stays as it is.
+ */
+function acceptCopies(Class: Properties): void {
+  const inherited = Class[Symbol.hasInstance];
+  if (typeof inherited !== "function") return;
+  if (Object.hasOwn(Class, Symbol.hasInstance)) return;
+  Reflect.defineProperty(Class, Symbol.hasInstance, {
+    configurable: true,
+    // A subclass inherits this method.
+    value(this: { readonly prototype: object }, value: unknown): boolean {
+      return inherited.call(this, value) ||
+        !mounts.get(this.prototype) && isRestoredAs(value, this.prototype);
+    },
+  });
+}
 
 function prototypeOf(name: string, Class: unknown): Error {
   const what = `Cannot define the error ${quoted(name)}: `;

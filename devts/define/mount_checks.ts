@@ -1,22 +1,36 @@
 /** Finds the mistakes in the arguments of `mount`, before it changes the node. */
 import { propertiesOf, quoted } from "@devts/node/internal";
-import { isDefinition, partsOf } from "./definition.ts";
+import { isDefinition, isForeignDefinition, partsOf } from "./definition.ts";
 import type { Definition } from "./types.ts";
 
 const WHAT = "Cannot mount: ";
 
 /**
- * Returns the definitions in an object or a module, with their keys.
+ * Returns the definitions in an object or a module, with their keys. It warns of those of another copy of devts.
  *
  * @throws {TypeError} If it has none, or has some one level deeper, where they would be skipped.
  */
-export function definitionsIn(features: unknown): [string, Definition][] {
+export function definitionsIn(
+  features: unknown,
+  warn: (line: string) => void,
+): [string, Definition][] {
   const all = Array.isArray(features)
     ? []
     : Object.entries(propertiesOf(features));
   const found = all.filter((entry): entry is [string, Definition] =>
     isDefinition(entry[1])
   );
+  const foreign = new Set(
+    all.flatMap(([, value]) => [value, ...valuesOf(value)])
+      .filter(isForeignDefinition),
+  );
+  for (const one of foreign) {
+    warn(
+      `mount() skips ${
+        quoted(propertiesOf(one).name)
+      }, which another copy of devts has defined, so it does not run here; make all packages and bundles of the application use one copy of @devts/devts`,
+    );
+  }
   const known = new Set(found.map(([, definition]) => definition));
   for (const [key, value] of all) {
     const skipped = valuesOf(value).filter(isDefinition).find((one) =>
@@ -27,7 +41,7 @@ export function definitionsIn(features: unknown): [string, Definition][] {
       `${WHAT}"${skipped.name}" is inside \`${key}\`; put it at the top level, as with { ...${key} } or \`export * from\``,
     );
   }
-  if (found.length > 0) return found;
+  if (found.length > 0 || foreign.size > 0) return found;
   throw new TypeError(
     `${WHAT}pass the node, then an object or a module with definitions, as in mount(node, { orders })`,
   );

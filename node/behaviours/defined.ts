@@ -2,7 +2,11 @@
  * Marks the features that come from definitions. They throw for unknown options, and their errors arrive as the
  * classes that the application has declared.
  */
-import { classNameOf, isKnownName } from "../common/error_fields.ts";
+import {
+  classNameOf,
+  isKnownName,
+  restoreClass,
+} from "../common/error_fields.ts";
 import { quoted } from "../common/options.ts";
 import { warnOnce } from "../common/warnings.ts";
 import type { Logger } from "../types.ts";
@@ -37,7 +41,7 @@ export function withClass<E>(feature: Feature, error: E): E {
   const name = classNameOf(error);
   if (name === undefined) return error;
   const prototype = classes.get(name);
-  if (prototype) Object.setPrototypeOf(error, prototype);
+  if (prototype) restoreClass(error, prototype);
   else if (name !== "" && !isKnownName(name)) {
     warnOnce(
       feature,

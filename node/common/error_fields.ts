@@ -1,4 +1,5 @@
 /** Copies the name and the fields of an error, so that a `catch` can treat the copy like the original. */
+import { hasBrand, withBrand } from "./brand.ts";
 import { propertiesOf } from "./properties.ts";
 
 /** The strings, numbers and booleans among the fields of an error. */
@@ -72,6 +73,20 @@ export function withFields<E extends Error>(error: E, fields: unknown): E {
 export function declareErrorClass(name: string, prototype: Error): void {
   declared.set(prototype, name);
   declaredNames.add(name);
+}
+
+/** Gives the copy of an error a declared class, and marks it with the names of that class and its declared base classes. */
+export function restoreClass(error: Error, prototype: object): void {
+  Object.setPrototypeOf(error, prototype);
+  for (const one of prototypesOf(error)) {
+    if (declared.has(one)) withBrand(error, `declared ${declared.get(one)}`);
+  }
+}
+
+/** Returns true if {@linkcode restoreClass} has marked a value with the name under which a class is declared. */
+export function isRestoredAs(value: unknown, prototype: object): boolean {
+  return value instanceof Error && declared.has(prototype) &&
+    hasBrand(value, `declared ${declared.get(prototype)}`);
 }
 
 /** Returns true if the runtime or devts has errors with this name. */

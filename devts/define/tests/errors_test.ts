@@ -151,6 +151,68 @@ testDefined(
   },
 );
 
+/** Evaluates a module once more, as a bundler or a reload does. */
+function load() {
+  class Refused extends Error {}
+  class Full extends Refused {}
+  class Late extends Error {}
+  class Fuller extends Full {}
+  const rooms = define.objects(
+    "rooms",
+    class Room extends DefinedObject {
+      enter(): void {
+        throw new Full();
+      }
+    },
+  );
+  const errors = define.errors({ Refused, Full, Late });
+  return { Refused, Full, Late, Fuller, rooms, errors };
+}
+
+testDefined(
+  "another copy of a declared class recognizes its errors, and those of its subclasses",
+  async ({ start }) => {
+    const [route, page] = [load(), load()];
+    const { app } = await start(route);
+    const error = await assertRejects(() => app.rooms.get("x").enter());
+    const { Refused, Full, Late, Fuller } = page;
+    assertEquals(
+      [Refused, Full, Late, Fuller].map((Class) => error instanceof Class),
+      [true, true, false, false],
+    );
+    const others: unknown[] = [null, "Full", new Error(), new route.Full()];
+    assertEquals(others.filter((one) => one instanceof Full), []);
+    assertInstanceOf(new Fuller(), Refused);
+  },
+);
+
+testDefined(
+  "classes with one key stay apart while both are mounted",
+  async ({ start, newNode }) => {
+    const [first, second, node] = [load(), load(), newNode()];
+    await start(first, 0, node);
+    const { app } = await start(second);
+    const error = await assertRejects(() => app.rooms.get("x").enter());
+    assertEquals(error instanceof first.Full, false);
+    // An application mounts the copy of its next request after a failed start.
+    await node.close();
+    assertInstanceOf(error, first.Full);
+  },
+);
+
+Deno.test("define.errors() accepts a frozen class, and keeps a class's own rule for instanceof", () => {
+  class Frozen extends Error {}
+  class Coded extends Error {
+    static override [Symbol.hasInstance](value: unknown): boolean {
+      return value === "coded";
+    }
+  }
+  Object.freeze(Frozen);
+  define.errors({ Frozen, Coded });
+  assertInstanceOf(new Frozen(), Frozen);
+  assertInstanceOf("coded", Coded);
+});
+
 Deno.test("define.errors() refuses what it could not recognize", () => {
   assertThrows(() => define.errors([SoldOut]), TypeError, "pass an object");
   assertThrows(

@@ -3,6 +3,7 @@ import {
   assertRejects,
   assertStringIncludes,
   assertThrows,
+  fail,
 } from "@std/assert";
 import { define, type Definition, mount } from "../mod.ts";
 import { HOUR, stock } from "./_shop.ts";
@@ -144,5 +145,27 @@ testDefined(
       );
     }
     assertEquals(await app.stock.get("tea").free(), 0);
+  },
+);
+
+testDefined(
+  "mount() warns of each definition of another copy of devts, and skips it",
+  async ({ newNode, warnings }) => {
+    const copy: typeof import("../definition.ts") = await import(
+      import.meta.resolve("../definition.ts?copy")
+    );
+    const foreign = (name: string): Definition<unknown, unknown> =>
+      copy.definitionOf({ name, use: () => fail(`${name} has started`) });
+    const billing = foreign("billing");
+    const group = { audit: foreign("audit") };
+    const app = mount(newNode(), { mails, billing, alias: billing, group });
+    assertEquals(Object.keys(app), ["mails"]);
+    assertEquals(Object.keys(mount(newNode(), { billing })), []);
+    assertEquals(
+      warnings.map((line) =>
+        /skips "(\w+)", which another copy/.exec(line)?.[1]
+      ),
+      ["billing", "audit", "billing"],
+    );
   },
 );
