@@ -32,6 +32,8 @@ export class WatchedPromise<T> extends Promise<T> {
 
   /** Returns what JSON has for any promise. */
   toJSON(): object {
+    // Debug tools, such as React's, serialize the promises that an application has awaited.
+    if (this.isAwaited) return {};
     this.reportText?.("in JSON, which gives {}", this.calledAt);
     return {};
   }

@@ -204,6 +204,16 @@ Deno.test("a promise in a text is a warning, once for each line", async () => {
   assertEquals(others, []);
 });
 
+Deno.test("an awaited promise in JSON is no warning", async () => {
+  await using world = virtualWorld();
+  const { one, two } = await pair(world);
+  two.node.on("price", () => 3);
+  const price = one.node.request("bob", "price");
+  assertEquals(await passFor(world.clock, price), 3);
+  assertEquals(JSON.stringify({ price }), '{"price":{}}');
+  assertEquals(one.log.of("warn"), []);
+});
+
 Deno.test("data of a stream that nobody awaits, and that does not arrive, is one warning", async () => {
   await using world = virtualWorld();
   const { one, two } = await pair(world);
