@@ -5,6 +5,7 @@
  */
 import { assertEquals } from "@std/assert";
 import { filesUnder, ROOT } from "../tools/members.ts";
+import { npmProject } from "./harness/npm_project.ts";
 
 const runtimes = Deno.env.get("RUNTIMES")?.split(",") ?? [];
 /** Time limit of a program on a busy machine, in ms. Each closes its nodes, and so ends by itself. */
@@ -34,30 +35,9 @@ async function save(page: string, folder: string): Promise<string[]> {
   return files;
 }
 
-/** Copies a folder with its folders. */
-async function copy(from: URL, to: string): Promise<void> {
-  await Deno.mkdir(to, { recursive: true });
-  for await (const { name, isDirectory } of Deno.readDir(from)) {
-    if (isDirectory) await copy(new URL(`${name}/`, from), `${to}/${name}`);
-    else await Deno.copyFile(new URL(name, from), `${to}/${name}`);
-  }
-}
-
-/** Creates a folder in which programs find the packages that they import. */
-async function project(): Promise<{ path: string } & AsyncDisposable> {
-  const path = await Deno.makeTempDir({
-    dir: new URL("tools/npm/", ROOT).pathname,
-  });
-  await copy(new URL("dist/", ROOT), `${path}/node_modules/@devts/devts`);
-  return {
-    path,
-    [Symbol.asyncDispose]: () => Deno.remove(path, { recursive: true }),
-  };
-}
-
 for (const runtime of runtimes) {
   Deno.test(`the programs of the pages run in ${runtime}`, async () => {
-    await using directory = await project();
+    await using directory = await npmProject();
     const folder = directory.path;
     const failed: string[] = [];
     const pages = PAGES.map((page) => save(page, folder));
@@ -85,7 +65,7 @@ for (const runtime of runtimes) {
 const node = runtimes.find((runtime) => runtime.endsWith("node"));
 for (const version of node ? [5, 7] : []) {
   Deno.test(`the first programs compile with TypeScript ${version} and the tsconfig.json of the manual`, async () => {
-    await using directory = await project();
+    await using directory = await npmProject();
     const save = (file: string, text = ""): Promise<void> =>
       Deno.writeTextFile(`${directory.path}/${file}`, text);
     await save("package.json", '{ "type": "module" }');

@@ -119,7 +119,13 @@ export const ALLOWED: readonly Allowed[] = [
     "devts/testing/globals.ts",
     "patch",
     2,
-    "The test clock exists to replace the timers.",
+    "The test clock and `simulateApp` exist to replace the timers.",
+  ],
+  [
+    "devts/testing/simulation/env.ts",
+    "patch",
+    1,
+    "A stand-in passes the application's own assignments on, as a proxy without a trap does.",
   ],
   [
     "routing/sim/sealed.ts",

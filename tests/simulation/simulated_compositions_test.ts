@@ -2,7 +2,10 @@
 import { PGlite } from "@electric-sql/pglite";
 import { IS_GATE, leftOut } from "../../tools/_depth.ts";
 import { testSeeds } from "../harness/seeds.ts";
-import { type Setting, simulateCompositions } from "./compositions/mod.ts";
+import {
+  type Setting,
+  simulateCompositions,
+} from "./compositions/_simulate.ts";
 
 /** Number of simulated seeds for each seed of a test. They share the run without faults. */
 const BATCH = IS_GATE ? 2 : 4;

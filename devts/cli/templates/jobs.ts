@@ -55,6 +55,7 @@ import { test } from "node:test";
 import { createNode } from "@devts/devts";
 import { mount } from "@devts/devts/define";
 import { memoryStorage } from "@devts/devts/storage";
+import { simulateApp } from "@devts/devts/testing";
 import { texts } from "./work.ts";
 
 test("the queue counts words", async () => {
@@ -69,6 +70,17 @@ test("the queue counts words", async () => {
   const id = await app.texts.add("one two  three");
   assert.equal(await app.texts.result(id), 3);
   await node.close();
+});
+
+test("no crash loses a job", { timeout: 120_000 }, async () => {
+  await simulateApp({
+    setup: (node) => mount(node, { texts }),
+    run: (sim) => sim.request("add", (app) => app.texts.add("one two")),
+    async check(app, { result: id }) {
+      assert.equal(await app.texts.result(id), 2);
+    },
+    seeds: 5, // more seeds try more faults
+  });
 });
 `,
   },

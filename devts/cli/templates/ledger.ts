@@ -106,7 +106,7 @@ createServer(async ({ method = "", url = "" }, response) => {
 import { test } from "node:test";
 import { createNode } from "@devts/devts";
 import { postgres } from "@devts/devts/storage/postgres";
-import { testClock } from "@devts/devts/testing";
+import { simulateApp, testClock } from "@devts/devts/testing";
 import { memory } from "@devts/devts/transport/memory";
 import { PGlite } from "@electric-sql/pglite";
 import { useLedger } from "./ledger.ts";
@@ -142,6 +142,27 @@ test("a transfer counts exactly once", { timeout: 120_000 }, async () => {
     await db.close();
     clock[Symbol.dispose]();
   }
+});
+
+test("no crash loses or creates money", { timeout: 120_000 }, async () => {
+  await simulateApp({
+    setup: (node) => useLedger(node),
+    async run(sim) {
+      await sim.request("pay in", ({ accounts }) => {
+        const ada = accounts.get("ada", { idempotencyKey: "salary" });
+        return ada.book(500, "salary");
+      });
+      await sim.request("transfer", ({ accounts }) => {
+        const ada = accounts.get("ada", { idempotencyKey: "rent" });
+        return ada.transfer("bob", 200, "rent");
+      });
+    },
+    async check({ accounts }) {
+      assert.equal(await accounts.get("ada").balance(), 300);
+      assert.equal(await accounts.get("bob").balance(), 200);
+    },
+    seeds: 5, // more seeds try more faults
+  });
 });
 `,
   },

@@ -138,6 +138,7 @@ import { test } from "node:test";
 import { createNode } from "@devts/devts";
 import { mount } from "@devts/devts/define";
 import { memoryStorage } from "@devts/devts/storage";
+import { simulateApp } from "@devts/devts/testing";
 import { type Line, rooms } from "./room.ts";
 
 test("a new visitor sees what was said before", async () => {
@@ -156,6 +157,23 @@ test("a new visitor sees what was said before", async () => {
   });
   assert.deepEqual(lines, [{ name: "ada", text: "hello" }]);
   await node.close();
+});
+
+test("no crash loses or doubles a line", { timeout: 120_000 }, async () => {
+  const line = { name: "ada", text: "hello" };
+  const once = { idempotencyKey: "line-1" };
+  await simulateApp({
+    setup: (node) => mount(node, { rooms }),
+    run: (sim) =>
+      sim.request("say", (app) => app.rooms.get("a", once).say(line)),
+    async check(app) {
+      const lines = await new Promise<Line[]>((start) => {
+        app.rooms.watch("a", { start, event: () => {} });
+      });
+      assert.deepEqual(lines, [line]);
+    },
+    seeds: 5, // more seeds try more faults
+  });
 });
 `,
   },

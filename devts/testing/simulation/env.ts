@@ -7,11 +7,8 @@
 import { isThenable } from "@devts/node/internal";
 import { on, type Place } from "./event_loop.ts";
 import { brief, type Remark, WORK } from "./journal.ts";
-import type { Planned } from "./plan.ts";
+import { ANSWERS, type Planned, SENT } from "./plan.ts";
 import { never, type Probed } from "./probes.ts";
-
-/** The verbs of the moments at which a call can hang or fail. */
-export const [SENT, ANSWERS] = ["is sent", "answers"];
 
 /** The fakes of a run. */
 export interface Outside extends Place {

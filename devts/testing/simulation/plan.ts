@@ -1,9 +1,11 @@
 /** Chooses the faults of a seed. Each waits for a moment, not for a time: the dangerous windows last milliseconds. */
 import { seededRandom } from "@devts/routing/testing";
-import { ANSWERS, SENT } from "./env.ts";
 import { type Moment, nameOf } from "./journal.ts";
 import { FAULTS } from "./options.ts";
 import type { AnyOptions } from "./types.ts";
+
+/** The verbs of the moments at which a call of `env` can hang or fail. */
+export const [SENT, ANSWERS] = ["is sent", "answers"];
 
 const MAX_FAULTS = 4;
 /** Share of the faults that wait for a moment which only other faults cause, such as a compensation. */

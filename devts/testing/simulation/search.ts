@@ -37,11 +37,21 @@ export async function search(options: AnyOptions): Promise<AppReport> {
     await options.database?.query("select");
     using loop = new EventLoop();
     using _ambient = replaceAmbient(loop);
-    return await trySeeds({ options, loop });
+    return await trySeeds({ options, loop, show: progressOf(options) });
   } finally {
     SIMULATION.isRunning = false;
     if (options.database) await release(options.database);
   }
+}
+
+/** Returns a function that logs a line of progress, unless the last one is recent. */
+function progressOf({ log = print }: AnyOptions): (text: string) => void {
+  let shownAt = performance.now();
+  return (text) => {
+    if (performance.now() - shownAt < PROGRESS) return;
+    shownAt = performance.now();
+    log(`simulateApp: ${text}`);
+  };
 }
 
 async function trySeeds(empty: Stage): Promise<AppReport> {
@@ -52,7 +62,7 @@ async function trySeeds(empty: Stage): Promise<AppReport> {
   const stage = await rehearse(empty);
   const faults: Record<string, number> = {};
   const [seen, met] = [new Set<string>(), new Set<string | undefined>()];
-  let [count, shownAt] = [0, start];
+  let count = 0;
   let last: Outcome;
   do {
     const seed = first + count++;
@@ -65,13 +75,7 @@ async function trySeeds(empty: Stage): Promise<AppReport> {
     for (const one of last.counts.values()) {
       if (one.isOwn) seen.add(one.subject);
     }
-    if (performance.now() - shownAt < PROGRESS) continue;
-    shownAt = performance.now();
-    log(
-      `simulateApp: ${count}${
-        seeds < Infinity ? ` of ${seeds}` : ""
-      } seeds so far`,
-    );
+    stage.show(`${count}${seeds < Infinity ? ` of ${seeds}` : ""} seeds pass`);
   } while (count < seeds && performance.now() - start < timeLimit);
   if (met.size === 0) {
     throw new Error(

@@ -26,6 +26,7 @@ export async function shrink(stage: Stage, found: Outcome): Promise<Shrunk> {
       const key = JSON.stringify(plan);
       if (tried.has(key) || tried.size >= MAX_RUNS) continue;
       tried.add(key);
+      stage.show(`seed ${seed} fails, so far with ${than.fired.length} faults`);
       const outcome = await tryPlan(stage, seed, plan);
       if (outcome.failure?.where === failure?.where) return outcome;
     }

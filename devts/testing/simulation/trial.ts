@@ -28,6 +28,8 @@ const LIMIT = 1_200_000;
 export interface Stage {
   readonly options: AnyOptions;
   readonly loop: EventLoop;
+  /** Shows the progress. */
+  readonly show: (text: string) => void;
   /** The run without faults, once it has ended. */
   readonly calm?: { readonly counts: Counts; readonly promising: Set<string> };
 }

@@ -42,7 +42,7 @@ class Service implements Retention {
   readonly keep: number = pick([1_000, 5_000, HOUR]);
   readonly keepFailed: number = pick([2_000, 10_000, HOUR]);
   isDown = true;
-  /** `true` once an operator has retried a child. That may finish and expire, so to restart it would repeat its work. */
+  /** `true` once an operator has retried a child or a job. A forced restart of its parent would repeat that work. */
   hasRetriedChild = false;
 
   ask(_id: string, isFlaky: boolean): Promise<void> {
@@ -94,10 +94,10 @@ const ACTIONS: readonly [[string, Action], ...[string, Action][]] = [
     "cancel a root",
     (sim) => sim.request("cancel r1", (app) => app.roots.cancel("r1")),
   ],
-  [
-    "retry all jobs",
-    (sim) => sim.request("retry-all", (app) => app.tasks.retryAll()),
-  ],
+  ["retry all jobs", (sim) => {
+    sim.env.hasRetriedChild = true;
+    return sim.request("retry-all", (app) => app.tasks.retryAll());
+  }],
   ["seek", (sim) => sim.request("seek", (app) => app.mirror.seek("start"))],
 ];
 
