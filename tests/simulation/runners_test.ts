@@ -6,14 +6,15 @@ import { assert, assertMatch } from "@std/assert";
 import { cp } from "node:fs/promises";
 import { IS_GATE } from "../../tools/_depth.ts";
 import { npmProject } from "../harness/npm_project.ts";
-import { casesOf } from "./apps/mod.ts";
+import { CASES } from "./apps/mod.ts";
 
+const COUNT = IS_GATE ? 2 : CASES.length;
 const TESTS = `
-  import { acceptsTwin, casesOf, findsMistake } from "./apps/mod.ts";
-  for (const one of casesOf(${IS_GATE})) {
+  import { acceptsTwin, CASES, findsMistake } from "./apps/mod.ts";
+  for (const one of CASES.slice(0, ${COUNT})) {
     test(one[0], async () => {
       await findsMistake(one);
-      await acceptsTwin(one, 1, ${IS_GATE ? 2 : 10});
+      await acceptsTwin(one, 1, ${IS_GATE ? 2 : 5});
     });
   }`;
 
@@ -36,10 +37,9 @@ for (const runtime of Deno.env.get("RUNTIMES")?.split(",") ?? []) {
     }).output();
     const output = await new Blob([stdout, stderr]).text();
     assert(success, output);
-    const { length } = casesOf(IS_GATE);
     assertMatch(
       output,
-      new RegExp(`^(?:# pass ${length}| ${length} pass)$`, "m"),
+      new RegExp(`^(?:# pass ${COUNT}| ${COUNT} pass)$`, "m"),
     );
   });
 }

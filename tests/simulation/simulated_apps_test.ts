@@ -1,14 +1,14 @@
 /** Tests `simulateApp` with applications that have one mistake each, and with their corrected twins. */
 import { IS_GATE, leftOut } from "../../tools/_depth.ts";
 import { testSeeds } from "../harness/seeds.ts";
-import { acceptsTwin, casesOf, findsMistake } from "./apps/mod.ts";
+import { acceptsTwin, CASES, findsMistake } from "./apps/mod.ts";
 
 /** Number of simulated seeds for each seed of a test. They share the run without faults. */
 const BATCH = 3;
 
-for (const one of casesOf(false)) {
+for (const [at, one] of CASES.entries()) {
   const [name] = one;
-  if (!casesOf(IS_GATE).includes(one)) {
+  if (IS_GATE && at >= 5) {
     Deno.test(leftOut(`simulateApp explains ${name}`));
     continue;
   }

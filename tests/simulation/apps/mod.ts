@@ -17,8 +17,8 @@ import { twins as unshielded } from "./unshielded_compensation.ts";
 /** An application, and the decisive lines of its story. */
 type Case = readonly [name: string, twins: Twins, decisive: RegExp];
 
-/** The first {@linkcode CHEAP} run in the gate. */
-const CASES: readonly Case[] = [
+/** The gate runs only the first few, which are cheap. */
+export const CASES: readonly Case[] = [
   ["a charge without a key", charge, /env\.pay\('(o\d)'[^]*env\.pay\('\1'/],
   ["a store that never catches up", stale, /missing .* runs event added/],
   [
@@ -39,12 +39,6 @@ const CASES: readonly Case[] = [
   ["a rollback", rollback, /with next\(\)[^]*Priced\.place[^]*with setup\(\)/],
   ["two plain calls", twoCalls, /Account\.book[^]*a client gets/],
 ];
-const CHEAP = 5;
-
-/** Returns the cases of a depth. */
-export function casesOf(isGate: boolean): readonly Case[] {
-  return isGate ? CASES.slice(0, CHEAP) : CASES;
-}
 
 const log = (): void => {};
 
