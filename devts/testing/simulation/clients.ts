@@ -96,7 +96,7 @@ export class Clients implements Simulation<unknown, unknown> {
     const { promise, resolve, reject } = Promise.withResolvers<T>();
     const lost = (): void => reject(new Error(`no answer from ${server.id}`));
     const exited = (): void => void clock.after(1, lost);
-    const subject = `request ${title.split(" ")[0]}`;
+    const subject = `request "${title.split(" ")[0]}"`;
     const reach = (verb: string, remark?: Remark): unknown =>
       server.reach({ subject, verb, isOwn: true }, remark);
     const cancel = clock.after(PATIENCE, lost);

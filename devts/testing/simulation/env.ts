@@ -113,6 +113,8 @@ export class EnvConnection {
     if (fault?.kind === "error") return this.#fail(path);
     await on(this.#process, 0); // A pause or a crash holds the call back.
     await this.#travel(this.#outside, path, fault);
+    // A process may die before its call is on the network, or after.
+    if (!this.#process.isAlive && this.#outside.random() < 0.5) return never();
     return this.#answer(path, new Promise((give) => give(call())), remark);
   }
 

@@ -7,7 +7,8 @@ import type { AnyOptions } from "./types.ts";
 /** The verbs of the moments at which a call of `env` can hang or fail. */
 export const [SENT, ANSWERS] = ["is sent", "answers"];
 
-const MAX_FAULTS = 4;
+/** Maximum number of faults, and of actions. The first seeds have half as many, so a simple mistake shrinks fast. */
+const [MAX_FAULTS, GENTLE_SEEDS] = [8, 4];
 /** Share of the faults that wait for a moment which only other faults cause, such as a compensation. */
 const NOVEL = 0.2;
 
@@ -48,7 +49,7 @@ export function planOf(
   const below = (limit: number): number => Math.floor(limit * random());
   const some = (list: readonly string[]): string[] =>
     Array.from(
-      { length: 1 + below(MAX_FAULTS) },
+      { length: 1 + below(seed > GENTLE_SEEDS ? MAX_FAULTS : MAX_FAULTS / 2) },
       () => list[below(list.length)] ?? [],
     ).flat();
   const targetsOf = (kind: string) =>

@@ -64,7 +64,9 @@ export function tracing(process: Probed): Middleware {
     resumesLocalCalls: true,
     start(operation, name, work) {
       const result = work();
-      const subject = `${operation} ${name}`;
+      const subject = operation === "call"
+        ? `${name}()`
+        : `${name}.${operation}()`;
       const returned = (): unknown =>
         process.reach({ subject, verb: "returns" });
       if (isPromise(result)) result.then(returned, () => {});
@@ -78,7 +80,7 @@ export function tracing(process: Probed): Middleware {
       const values = shortened(id.length > 30 ? id.slice(-6) : id);
       const run = id ? `${name}/${values}` : name;
       const names = step === undefined ? { name, title: run } : {
-        name: `${name} step ${step.split(" ")[0]}`,
+        name: `step "${step.split(" ")[0]}" of ${name}`,
         title: `step "${shortened(step)}" of ${run}`,
       };
       return span({ ...names, values }, trace, work, thrownIn);
@@ -87,13 +89,13 @@ export function tracing(process: Probed): Middleware {
   const middleware: Middleware = {
     send({ name, headers }, next) {
       headers.set(HEADER, tracer.inject() ?? NONE);
-      process.reach({ subject: `event ${name}`, verb: "leaves" });
+      process.reach({ subject: `event "${name}"`, verb: "leaves" });
       return next();
     },
     handle({ name, data, context: { from, headers } }, next) {
       const values = brief(data);
       const title = `event ${name}(${values}) from ${from}`;
-      const names = { name: `event ${name}`, title, values };
+      const names = { name: `event "${name}"`, title, values };
       return span(names, headers.get(HEADER), next);
     },
   };

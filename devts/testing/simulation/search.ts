@@ -90,7 +90,7 @@ async function trySeeds(empty: Stage): Promise<AppReport> {
 }
 
 /** Runs the application without faults, to learn its moments. */
-async function rehearse(empty: Stage): Promise<Required<Stage>> {
+async function rehearse(empty: Stage): Promise<Stage & { calm: Outcome }> {
   const { options } = empty;
   let stage = empty;
   let calm = await tryPlan(stage, 0, []);
@@ -114,7 +114,11 @@ async function rehearse(empty: Stage): Promise<Required<Stage>> {
 
 async function explain(stage: Stage, found: Outcome): Promise<Error> {
   const { seed } = found;
-  const { hash } = await tryPlan(stage, seed, found.fired);
+  const { hash } = await tryPlan(
+    { ...stage, isHasty: true },
+    seed,
+    found.fired,
+  );
   const { least, healthy } = await shrink(stage, found);
   const { failure, journal: { lines, dropped } } = least;
   const cause = failure?.error;

@@ -3,7 +3,7 @@ import type { Planned } from "./plan.ts";
 import { type Outcome, type Stage, tryPlan } from "./trial.ts";
 
 /** Maximum number of runs. */
-const MAX_RUNS = 24;
+const MAX_RUNS = 32;
 /** Number of other occurrences of a moment that are tried for a fault. */
 const AIMS = 3;
 

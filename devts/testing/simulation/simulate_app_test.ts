@@ -90,10 +90,10 @@ Deno.test("a pass says what it has tried, and what no fault has met", async () =
   });
   assertEquals(Object.keys(report.faults), ["slow"]);
   assertEquals(report.seeds, 3);
-  assertEquals(report.untested, ["env.second.add", "request add"]);
+  assertEquals(report.untested, ["env.second.add", 'request "add"']);
   assertEquals(
     lines.at(-1),
-    `simulateApp: the seeds 5 to 7 pass, with these faults: ${report.faults.slow} slow. No fault has met: env.second.add, request add.`,
+    `simulateApp: the seeds 5 to 7 pass, with these faults: ${report.faults.slow} slow. No fault has met: env.second.add, request "add".`,
   );
 });
 
@@ -106,7 +106,7 @@ Deno.test("faults also meet code that only runs after another fault", async () =
     seeds: 30,
   });
   assert(Number(faults.error) >= 30);
-  assertEquals(untested, ["request add"]);
+  assertEquals(untested, ['request "add"']);
 });
 
 Deno.test("a time limit ends a search that has no number of seeds", async () => {

@@ -30,6 +30,8 @@ export interface Stage {
   readonly loop: EventLoop;
   /** Shows the progress. */
   readonly show: (text: string) => void;
+  /** With `true`, a check that fails is not repeated. */
+  readonly isHasty?: boolean;
   /** The run without faults, once it has ended. */
   readonly calm?: { readonly counts: Counts; readonly promising: Set<string> };
 }
@@ -44,7 +46,7 @@ export interface Outcome {
   readonly counts: Counts;
   readonly promising: Set<string>;
   readonly journal: Pick<Journal, "lines" | "dropped">;
-  /** A hash of all timers and packets. */
+  /** A hash of all timers and packets before the check. */
   readonly hash: string;
 }
 
@@ -78,6 +80,8 @@ class Trial implements Director, Run {
   readonly #clients: Clients;
   readonly #counts = new Map<string, Moment & { count: number }>();
   readonly #fired: Planned[] = [];
+  readonly #grace: readonly number[];
+  #hash: string | undefined;
   #failure: Outcome["failure"] = null;
   #phase: "setup" | "run" | "check" | "end" = "setup";
   /** Number of moments so far that the run without faults lacks. */
@@ -88,6 +92,7 @@ class Trial implements Director, Run {
   constructor(stage: Stage, seed: number, plan: readonly Planned[]) {
     ({ options: this.options, loop: this.loop } = stage);
     [this.#seed, this.#plan, this.#calm] = [seed, plan, stage.calm?.counts];
+    this.#grace = stage.isHasty ? [] : GRACE;
     this.promising = new Set(stage.calm?.promising);
     this.#cluster = new Cluster(this, seed);
     this.#clients = new Clients(this.#cluster, this.loop);
@@ -107,7 +112,7 @@ class Trial implements Director, Run {
       counts: this.#counts,
       promising: this.promising,
       journal: { lines, dropped },
-      hash: network.hash,
+      hash: this.#hash ?? network.hash,
     };
   }
 
@@ -174,7 +179,8 @@ class Trial implements Director, Run {
     this.#reachAnywhere({ subject: "the clients", verb: "have finished" });
     await this.#settle();
     this.#phase = "check";
-    for (const time of GRACE) {
+    this.#hash = cluster.network.hash;
+    for (const time of this.#grace) {
       if (await this.#check(result).then(() => true, () => false)) return;
       await on(outside, time);
     }
