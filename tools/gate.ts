@@ -79,6 +79,9 @@ export const LONG: readonly string[] = [
   "tests/gateway_proxies_test.ts",
   "tests/ledger_example_test.ts",
   "tests/tiers_test.ts",
+  // The gate simulates smaller applications.
+  "examples/marketplace/simulation_test.ts",
+  "tests/simulation/simulated_marketplace_test.ts",
   // It tests the random programs, and not this release.
   "tests/released_breaks_test.ts",
   // Costs, not results.

@@ -32,7 +32,9 @@ export const payouts = define.workflow("payouts", async (step, who: string) => {
   const cents = await step.call("withdraw", sellers.at(who))
     .withdrawAll(`payout ${id}`);
   if (cents === 0) return;
-  await step.call("transfer", payments, { kind: "payout", id, who, cents });
+  // The money has left the balance, so a cancel must not stop its transfer.
+  const payout = { kind: "payout", id, who, cents } as const;
+  await step.shielded.call("transfer", payments, payout);
 });
 
 /** Starts a payout for each seller. `app.ts` schedules it. */

@@ -1,0 +1,39 @@
+/** Aims the faults and cancels of the marketplace's simulation at its payouts. */
+import { SimulationError } from "@devts/devts/testing";
+import { assert, assertMatch, assertRejects } from "@std/assert";
+import { mutantTest } from "../../node/coordination/tests/_mutant.ts";
+import { simulateMarketplace } from "../../examples/tests/_marketplace.ts";
+import { testSeeds } from "../harness/seeds.ts";
+
+const PAYOUTS = { servers: 1, moments: /payout|withdrawAll/ };
+const BATCH = 20;
+
+testSeeds(
+  "the marketplace loses no payout",
+  1,
+  (seed) =>
+    simulateMarketplace({
+      ...PAYOUTS,
+      seed: 1 + BATCH * (seed - 1),
+      seeds: BATCH,
+    }),
+);
+
+Deno.test(mutantTest(
+  "the simulation finds a payout whose transfer is not shielded",
+  {
+    folder: import.meta.resolve("../../examples/marketplace/"),
+    file: "sellers.ts",
+    code: "step.shielded.call(",
+    fault: "step.call(",
+  },
+  ["simulation.ts"],
+  async ({ simulateMarketplace: simulate }) => {
+    assert(typeof simulate === "function");
+    const { message } = await assertRejects(
+      () => simulate({ ...PAYOUTS, seeds: 100 }),
+      SimulationError,
+    );
+    assertMatch(message, /has earned[^]*withdrawAll[^]*"cancel payouts"/);
+  },
+));
