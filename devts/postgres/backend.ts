@@ -11,6 +11,7 @@ import {
   PREFIX,
   type SharedLease,
   type StoredFeatures,
+  warnOnce,
 } from "@devts/node/internal";
 import type { TableRegister } from "@devts/node/objects/internal";
 import { StorageError } from "@devts/node/storage";
@@ -45,6 +46,8 @@ import { postgresFeatures } from "./stored_features.ts";
 
 /** Number of changes of the registers of a feature that can commit at the same time. */
 const LANES = 16;
+
+const LOOPBACK: readonly string[] = ["127.0.0.1"];
 
 const REGISTER = tuple(nullable(bytes), integer);
 const BEATS = tuple(
@@ -81,7 +84,8 @@ export class PostgresBackend implements DatabaseBackend {
   readonly #forSnapshots: SnapshotContext;
   readonly #heartbeats = {};
   #hasRow = false;
-  #ips: readonly string[] | null = null;
+  /** The addresses of this machine, as last read. */
+  #ips: readonly string[] = LOOPBACK;
 
   constructor(
     driver: Driver,
@@ -235,7 +239,8 @@ export class PostgresBackend implements DatabaseBackend {
   }
 
   ips(): readonly string[] {
-    return this.#ips ??= this.#findIps();
+    // They can change, as with DHCP or a VPN.
+    return this.#ips = this.#findIps();
   }
 
   registers(name: string): ReturnType<DatabaseBackend["registers"]> {
@@ -309,12 +314,14 @@ export class PostgresBackend implements DatabaseBackend {
         )
         .map(({ address }) => address)
         .sort((a, b) => Number(a.includes(":")) - Number(b.includes(":")));
-      return ips.length > 0 ? ips : ["127.0.0.1"];
+      return ips.length > 0 ? ips : LOOPBACK;
     } catch (error) {
-      this.#context.logger.warn(
+      warnOnce(
+        this.#context,
+        "ips",
         `cannot find the addresses of this machine: ${error}. Pass \`advertise\`, or servers on other hosts cannot dial this one`,
       );
-      return ["127.0.0.1"];
+      return this.#ips;
     }
   }
 }

@@ -165,7 +165,7 @@ export interface DatabaseBackend {
   oldestSnapshot?(): Promise<HeldSnapshot | null>;
   /** Returns the index of labels of the feature with a name. */
   labels?(name: string, table: TableRegister | null): LabelIndex;
-  /** Returns the IP addresses of this machine. */
+  /** Returns the current IP addresses of this machine. */
   ips(): readonly string[];
   /** Returns the registers of the coordination with a name. */
   registers(name: string): Required<Omit<Registers, "ready">>;
