@@ -40,6 +40,7 @@ import { dropOldest } from "./common/drop_oldest.ts";
 import { EpochCheck, MAX_INCARNATION } from "./common/epoch_check.ts";
 import { NodeMap } from "./common/node_map.ts";
 import {
+  completed,
   MAX_RECORD,
   readPeer,
   sameContent,
@@ -451,14 +452,17 @@ class Heartbeat implements FilteringMembership, WithCounters {
     return false;
   }
 
-  #replace(entry: MemberEntry, peer: Peer, source: Source): void {
+  #replace(entry: MemberEntry, announced: Peer, source: Source): void {
+    let peer = source.by === "itself"
+      ? completed(announced, entry.peer, this.#context)
+      : announced;
     if (peer.incarnation === entry.peer.incarnation) {
       // With equal incarnations, only the node itself corrects a report about it, and
-      // its link corrects its messages.
-      if (
-        source.by === "other" || (source.by === "itself" && entry.hasAnnounced)
-      ) {
-        return;
+      // its link corrects its messages. A report can only complete a record.
+      if (source.by === "itself" && entry.hasAnnounced) return;
+      if (source.by === "other") {
+        if (entry.isLinked) return;
+        peer = completed(entry.peer, peer, this.#context);
       }
     }
     if (source.by !== "other") entry.hasAnnounced = true;

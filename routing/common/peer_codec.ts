@@ -1,5 +1,5 @@
 import { MalformedError, type Reader, type Writer } from "./bytes.ts";
-import type { NodeId, Peer } from "../types.ts";
+import type { MembershipContext, NodeId, Peer } from "../types.ts";
 
 const MAX_ID = 64;
 const MAX_ADDRESSES = 8;
@@ -85,6 +85,21 @@ function readAddresses(reader: Reader): string[] {
 
 function isAddress(text: string): boolean {
   return text.length <= MAX_ADDRESS && PRINTABLE.test(text);
+}
+
+/**
+ * Returns a member's own record. If it has no address, adds those of another record that
+ * the member cannot announce to this node, such as a loopback address without a link.
+ */
+export function completed(
+  own: Peer,
+  other: Peer,
+  context: Pick<MembershipContext, "mayDial">,
+): Peer {
+  if (own.addresses.length > 0) return own;
+  const addresses = other.addresses
+    .filter((address) => context.mayDial?.(own.id, address) === false);
+  return addresses.length > 0 ? { ...own, addresses } : own;
 }
 
 /** Returns true if two records differ at most in their incarnation. */

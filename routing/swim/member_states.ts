@@ -4,7 +4,8 @@
  * - Only a node itself raises its incarnation. A higher incarnation outranks a lower one;
  *   with equal ones, "suspect", "dead" and "left" outrank "alive".
  * - Reports do not add members: a reported node is a candidate until there is a route to
- *   it. Only a member itself changes its addresses.
+ *   it. Only a member itself changes its addresses. If it cannot announce any without a
+ *   link, as with loopback, a report supplies them.
  * - Reports do not remove members: one that others declared dead, or report as left, is
  *   removed once a probe fails here too, or once the shortest suspicion time is over.
  * - A failed probe makes a member suspect, and so does the report of another member. The suspect
@@ -13,7 +14,7 @@
 
 import { EpochCheck, MAX_INCARNATION } from "../common/epoch_check.ts";
 import { NodeMap } from "../common/node_map.ts";
-import { sameContent } from "../common/peer_codec.ts";
+import { completed, sameContent } from "../common/peer_codec.ts";
 import {
   type CandidateCounters,
   Candidates,
@@ -170,7 +171,9 @@ export class MemberStates implements ProbesOwner, CandidatesOwner {
     if (entry === undefined) return true;
     const known = entry.peer.incarnation;
     if (incarnation !== known) return incarnation > known;
-    return !entry.hasAnnounced || (from === id && !entry.isFirsthand);
+    if (from === id) return !entry.isFirsthand;
+    return !entry.hasAnnounced ||
+      (entry.link !== "up" && entry.peer.addresses.length === 0);
   }
 
   /** Applies the updates of a message. With `isQuiet`, new members are not gossiped. */
@@ -411,12 +414,14 @@ export class MemberStates implements ProbesOwner, CandidatesOwner {
       this.#applyNewer(entry, peer, source);
     } else if (peer.incarnation === entry.peer.incarnation) {
       // The record that a node announces itself replaces any other. A reported record
-      // only replaces a shorter one, and only before the node has announced itself.
+      // only replaces a shorter one, or completes the announced one.
+      const next = source === "other" && entry.hasAnnounced
+        ? completed(entry.peer, peer, this.#context)
+        : peer;
       const isBetter = source === "other"
-        ? !entry.hasAnnounced &&
-          peer.addresses.length > entry.peer.addresses.length
+        ? next.addresses.length > entry.peer.addresses.length
         : source === "link" || !entry.isFirsthand;
-      if (isBetter) this.#replace(entry, peer, source);
+      if (isBetter) this.#replace(entry, next, source);
     } else if (source === "link" && isRestart(peer, entry.peer)) {
       // The node restarted with its clock set back. It learns which incarnation to
       // exceed.
@@ -462,10 +467,11 @@ export class MemberStates implements ProbesOwner, CandidatesOwner {
   #replace(entry: MemberEntry, announced: Peer, source: Source): void {
     // Only the member itself changes its addresses. Another address is a reason to
     // probe it.
-    const { addresses } = entry.peer;
+    const { addresses } = completed(entry.peer, announced, this.#context);
     const isMoved = source === "other" && entry.hasAnnounced &&
       addresses.join() !== announced.addresses.join();
-    const peer = isMoved ? { ...announced, addresses } : announced;
+    let peer = isMoved ? { ...announced, addresses } : announced;
+    if (source === "itself") peer = completed(peer, entry.peer, this.#context);
     const isLater = peer.incarnation > entry.peer.incarnation;
     const isChanged = !sameContent(entry.peer, peer);
     this.#memberList.replace(entry, peer);
