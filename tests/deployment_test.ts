@@ -114,11 +114,9 @@ Deno.test({
   fn: async () => {
     const program = await readProgram();
     const folder = await Deno.makeTempDir();
-    const [secret, names] = [`${folder}/secret`, `${folder}/names`];
-    await Deno.writeTextFile(`${folder}/main.ts`, program);
-    await Deno.writeTextFile(secret, encodeSecret(createSecret()), {
-      mode: 0o600,
-    });
+    const names = `${folder}/names`;
+    const secret = encodeSecret(createSecret());
+    await Deno.writeTextFile(`${folder}/server.ts`, program);
     await using networks = await Networks.make(
       ["a", "b", "c", "d", "dns"].map((name) => ({
         name,
@@ -138,14 +136,10 @@ Deno.test({
           ...networks.on(host),
           ...["sh", "-c", 'mount --bind "$0" /etc/resolv.conf && exec "$@"'],
           `${folder}/resolv.conf`,
+          ...["env", `CLUSTER_SECRET=${secret}`, "JOIN=tcp://node:7946"],
+          `NODE_ID=${host}`,
           ...[Deno.execPath(), "run", "--no-check", "--config", CONFIG],
-          ...[
-            "--allow-net",
-            "--allow-read=secret",
-            "main.ts",
-            host,
-            "tcp://node:7946",
-          ],
+          ...["--allow-net", "--allow-env", "server.ts"],
         ], folder),
       );
     }

@@ -1,0 +1,12 @@
+# Save this as Dockerfile, beside server.ts.
+FROM oven/bun:1
+WORKDIR /app
+# If devts is in vendor/, uncomment the next line.
+# COPY vendor vendor
+COPY package.json bun.lock server.ts ./
+RUN bun install --production
+# With SQLite, a volume is mounted here.
+RUN install --directory --owner=1000 --group=1000 /data
+USER 1000:1000
+# Without a shell in between, the server gets SIGTERM.
+CMD ["bun", "server.ts"]
