@@ -4,7 +4,7 @@ import { POSTGRES_BIN } from "../devts/postgres/_server.ts";
 import { TEST_CONFIG } from "../tools/members.ts";
 import { Networks } from "./harness/networks.ts";
 
-const PROGRAM = new URL("./harness/moved_host_program.ts", import.meta.url);
+const PROGRAM = new URL("./harness/_moved_host.ts", import.meta.url);
 const unavailable = await Networks.unavailable();
 
 Deno.test({

@@ -11,13 +11,13 @@ stage_databases() {
     skipped_runs+=", the features on PostgreSQL 18, the scenarios of providers"
     return
   fi
-  POSTGRES_BIN=$scratch/postgres18/bin \
-    run 10m "${deno[@]}" task test --no-check devts/postgres/{features,outbox,roles}_test.ts
 
   from_conda postgres17 postgresql=17 && from_conda etcd etcd=3 || return
   run 2m apt-get update
-  DEBIAN_FRONTEND=noninteractive \
-    run 5m apt-get install --yes --no-install-recommends --no-upgrade pgbouncer haproxy patroni python3-etcd
+  DEBIAN_FRONTEND=noninteractive run 5m apt-get install --yes --no-install-recommends --no-upgrade \
+    haproxy nats-server patroni pgbouncer python3-etcd
+  POSTGRES_BIN=$scratch/postgres18/bin \
+    run 10m "${deno[@]}" task test --no-check devts/postgres/{features,outbox,roles}_test.ts
   OLD_POSTGRES_BIN=$scratch/postgres17/bin NEW_POSTGRES_BIN=$scratch/postgres18/bin ETCD=$scratch/etcd/bin/etcd \
     run 20m "${deno[@]}" task test --no-check tests/platforms/databases_test.ts
 }

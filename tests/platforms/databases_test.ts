@@ -2,7 +2,6 @@
 import { assert, assertEquals } from "@std/assert";
 import { setTimeout as sleep } from "node:timers/promises";
 import { sql } from "../../devts/postgres/_server.ts";
-import { TTL } from "../../node/database/roster.ts";
 import { ROOT } from "../../tools/members.ts";
 import {
   administer,
@@ -17,7 +16,7 @@ const RUNBOOK = await Deno.readTextFile(
   new URL("docs/runbooks/database.md", ROOT),
 );
 /** Length of an outage after which all heartbeats have expired, in ms. */
-const LONG_OUTAGE = 3 * TTL;
+const LONG_OUTAGE = 12_000;
 
 /** Returns the scripts in a section of the runbook. */
 function scriptsOf(heading: string): string[] {
