@@ -237,6 +237,8 @@ export class GuestFilter {
     const { counts, diagnostics } = this.#context;
     const read = this.#relaying?.router.inspect(id, packet) ?? null;
     if (read === null || read.origin !== id || read.own === null) {
+      // Until the `welcome` arrives, a guest with other links sends their routes too.
+      if (read?.origin === id && read.payload === null) return [];
       counts.forbidden++;
       const why = fault(id, read);
       diagnostics.warnSometimes(`dropped a packet of guest "${id}": ${why}`, {
