@@ -66,6 +66,8 @@ export type ChildRequest<Start> =
       readonly keepUntil?: number;
       /** `true` if the parent, or an ancestor, was removed or has expired. A successor may do the work of its jobs again. */
       readonly isGone?: true;
+      /** With `cancel`, `true` if a verdict will follow in case the child has just failed. A parent on 0.7.0 sends none. */
+      readonly hasVerdict?: true;
     }
   );
 

@@ -3,7 +3,8 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { Buffer } from "node:buffer";
 import nodeCrypto from "node:crypto";
 import { syncBuiltinESMExports } from "node:module";
-import timers from "node:timers/promises";
+import timers from "node:timers";
+import promises from "node:timers/promises";
 import { replace, replaceDate } from "../globals.ts";
 import type { EventLoop, Place } from "./event_loop.ts";
 
@@ -67,9 +68,19 @@ export function replaceAmbient(loop: EventLoop): Disposable {
       (place, _, real) => loop.compute(place, Promise.resolve(real())),
     );
   }
-  route(globalThis, "setTimeout", timer(false));
-  route(globalThis, "setInterval", timer(true));
-  route(timers, "setTimeout", sleep);
+  for (const api of [globalThis, timers]) {
+    route(api, "setTimeout", timer(false));
+    route(api, "setInterval", timer(true));
+    for (const name of ["clearTimeout", "clearInterval", "clearImmediate"]) {
+      route(
+        api,
+        name,
+        (_, [one]: [unknown], real) =>
+          one instanceof Timer ? one.cancel() : real(),
+      );
+    }
+  }
+  route(promises, "setTimeout", sleep);
   // It also fires after a crash, as devts resets state of the whole process with it.
   route(
     globalThis,
@@ -81,14 +92,6 @@ export function replaceAmbient(loop: EventLoop): Disposable {
       return immediate;
     },
   );
-  for (const name of ["clearTimeout", "clearInterval", "clearImmediate"]) {
-    route(
-      globalThis,
-      name,
-      (_, [one]: [unknown], real) =>
-        one instanceof Timer ? one.cancel() : real(),
-    );
-  }
   route(AbortSignal, "timeout", ({ clock }, [time]: [number]) => {
     const controller = new AbortController();
     const reason = new DOMException("Signal timed out.", "TimeoutError");

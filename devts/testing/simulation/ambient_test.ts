@@ -22,20 +22,20 @@ function globals(): unknown[] {
       .map(({ value }) => value),
     ...[fetch, setImmediate, Temporal.Now.instant, timers.setTimeout],
     ...[nodeCrypto.randomUUID, nodeCrypto.randomBytes],
-    ...process.listeners("unhandledRejection"),
+    ...process.rawListeners("unhandledRejection"),
   ];
 }
 
 Deno.test("the globals are restored after a pass, a failure and an error of the simulator", async () => {
   const listener = (): void => {};
-  process.on("unhandledRejection", listener);
+  process.once("unhandledRejection", listener);
   try {
     // The runtime defines some globals at their first use.
     await simulate();
     const before = globals();
     await simulate();
     await failureOf({ check: () => assert(false) });
-    await assertRejects(() => simulate({ picture: "/no/such/folder/run.svg" }));
+    await assertRejects(() => simulate({ log: () => assert(false) }));
     const after = globals();
     assertEquals(after.length, before.length);
     assertEquals(after.filter((one, at) => !Object.is(one, before[at])), []);
@@ -127,4 +127,16 @@ Deno.test("a simulation that waits for real I/O does not pass, and names the cod
     await assertRejects(() => simulate(options), Error, text);
     await Promise.all(reads);
   }
+});
+
+Deno.test("many computations at one time are no endless loop", async () => {
+  await simulate({
+    seeds: 1,
+    async run() {
+      const bytes = new Uint8Array(1);
+      for (let n = 0; n < 1_000; n++) {
+        await crypto.subtle.digest("SHA-1", bytes);
+      }
+    },
+  });
 });

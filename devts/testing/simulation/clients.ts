@@ -6,8 +6,6 @@ import { brief, type Remark, shortened, WORK } from "./journal.ts";
 import type { Server } from "./server.ts";
 import type { Simulation } from "./types.ts";
 
-/** Time after which a client sends its request again, in ms. */
-const PATIENCE = 15_000;
 /** The first and the longest pause between two attempts, in ms. */
 const [BACKOFF, MAX_BACKOFF] = [500, 10_000];
 
@@ -47,18 +45,20 @@ export class Clients implements Simulation<unknown, unknown> {
   readonly request = <T>(
     given: string,
     route: Route<T>,
-    options: { readonly attempts?: number; readonly server?: string } = {},
+    options: Parameters<Simulation<unknown, unknown>["request"]>[2] = {},
   ): Promise<T> => {
     this.#loop.witness("run()");
     const what = `Cannot send the request ${quoted(given)}`;
-    checkOptionNames(what, options, { attempts: true, server: true });
-    const { attempts = 30, server } = options;
+    checkOptionNames(what, options, { attempts: 1, server: 1, timeout: 1 });
+    const { attempts = 30, server, timeout = 15_000 } = options;
     const { ids } = this.#cluster;
     if (typeof given !== "string" || !given || typeof route !== "function") {
       throw new TypeError(`${what}: pass a title and a function`);
     }
-    if (!(attempts >= 1) || server !== undefined && !ids.includes(server)) {
-      throw new RangeError(`${what}: it needs an attempt, on one of ${ids}`);
+    if (!(attempts >= 1 && timeout > 0) || server && !ids.includes(server)) {
+      throw new RangeError(
+        `${what}: pass attempts and a timeout above 0, and one of the servers ${ids}`,
+      );
     }
     const request = { title: shortened(given) };
     const { title } = request;
@@ -66,11 +66,8 @@ export class Clients implements Simulation<unknown, unknown> {
     return WORK.run({ request: title, title: `"${title}"` }, async () => {
       for (let attempt = 1;; attempt++) {
         try {
-          return await this.#send(
-            title,
-            route,
-            await this.#pick(title, server),
-          );
+          const to = await this.#pick(title, server);
+          return await this.#send(title, route, to, timeout);
         } catch (error) {
           const text = `gets ${brief(error)}`;
           this.#cluster.journal.note("a client", { kind: "error", text });
@@ -84,22 +81,34 @@ export class Clients implements Simulation<unknown, unknown> {
   async #pick(title: string, id: string | undefined): Promise<Server> {
     for (;; await this.sleep(BACKOFF)) {
       const all = this.#cluster.ready.filter((one) =>
-        one.id === (id ?? one.id)
+        one.id === (id || one.id)
       );
       const server = all[Math.floor(all.length * this.#cluster.random(title))];
       if (server) return server;
     }
   }
 
-  #send<T>(title: string, route: Route<T>, server: Server): Promise<T> {
+  #send<T>(
+    title: string,
+    route: Route<T>,
+    server: Server,
+    timeout: number,
+  ): Promise<T> {
     const { clock } = this.#cluster.outside;
     const { promise, resolve, reject } = Promise.withResolvers<T>();
-    const lost = (): void => reject(new Error(`no answer from ${server.id}`));
+    const lost = (): void =>
+      reject(
+        new Error(
+          `no answer from ${server.id}${
+            server.isAlive ? ` in ${timeout} ms` : ""
+          }`,
+        ),
+      );
     const exited = (): void => void clock.after(1, lost);
     const subject = `request "${title.split(" ")[0]}"`;
     const reach = (verb: string, remark?: Remark): unknown =>
       server.reach({ subject, verb, isOwn: true }, remark);
-    const cancel = clock.after(PATIENCE, lost);
+    const cancel = clock.after(timeout, lost);
     server.requests.add(exited);
     on(server, 5 * this.#cluster.random(title)).then(async () => {
       reach("arrives", { kind: "work", text: `takes the request "${title}"` });

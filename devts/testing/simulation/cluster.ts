@@ -30,6 +30,7 @@ export interface Director {
 
 export class Cluster implements Surroundings {
   readonly options: AnyOptions;
+  readonly loop: EventLoop;
   readonly reach: Surroundings["reach"];
   readonly ids: readonly string[];
   readonly network: VirtualNetwork;
@@ -51,7 +52,7 @@ export class Cluster implements Surroundings {
 
   constructor(director: Director, seed: number) {
     const { servers: length = 3, database, setup } = director.options;
-    ({ options: this.options, reach: this.reach } = director);
+    ({ options: this.options, loop: this.loop, reach: this.reach } = director);
     [this.#director, this.#seed, this.setup] = [director, seed, setup];
     this.ids = Array.from({ length }, (_, n) => `s${n + 1}`);
     const jitter = 1 + 4 * (seed % 4);
@@ -99,7 +100,7 @@ export class Cluster implements Surroundings {
 
   stop(server: Server, how: "links" | "silence" = "links"): void {
     if (!server.isAlive) return;
-    this.#director.loop.noteDeath();
+    this.loop.noteDeath();
     server.exit(how);
   }
 
@@ -154,7 +155,7 @@ export class Cluster implements Surroundings {
     place: () => Place | undefined,
     start: (machine: VirtualMachine) => void = () => {},
   ): VirtualMachine {
-    const { loop } = this.#director;
+    const { loop } = this;
     const options: VirtualMachineOptions & ObservedMachine = {
       start,
       connectionError: ConnectionError,

@@ -2,10 +2,10 @@
  * Connects a process to the fakes of other systems. An `async` function runs outside of the server, between two
  * delays. That exposes races across an `await`, and the late writes of a process that has lost its lock.
  *
- * Only objects that have functions are wrapped. Data passes as it is.
+ * Only objects that have functions are wrapped, and their collections. Data passes as it is.
  */
 import { isThenable } from "@devts/node/internal";
-import { on, type Place } from "./event_loop.ts";
+import { on, type Place, ProcessDied } from "./event_loop.ts";
 import { brief, type Remark, WORK } from "./journal.ts";
 import { ANSWERS, type Planned, SENT } from "./plan.ts";
 import { never, type Probed } from "./probes.ts";
@@ -34,11 +34,23 @@ export class EnvConnection {
     if (!isService(value, new Set())) return value;
     const known = this.#views.get(value);
     if (known) return known;
-    const view = this.#proxy(value, path, self);
+    const view = Array.isArray(value)
+      ? this.#array(value, path)
+      : this.#proxy(value, path, self);
     // Objects of one class share their methods.
     if (typeof value !== "function") this.#views.set(value, view);
     this.#originals.set(view, value);
     return view;
+  }
+
+  #array(target: unknown[], path: string): object {
+    return new Proxy(Object.isFrozen(target) ? [...target] : target, {
+      get: (all, name): unknown => {
+        const field: unknown = Reflect.get(all, name);
+        if (!Object.hasOwn(all, name)) return field;
+        return this.view(field, `${path}[${String(name)}]`);
+      },
+    });
   }
 
   #proxy(target: object, path: string, self: unknown): object {
@@ -49,10 +61,12 @@ export class EnvConnection {
         const field: unknown = Reflect.get(target, name);
         const isFunction = typeof field === "function";
         if (name === "constructor") return field;
-        if (typeof name === "symbol" || name in Object.prototype) {
+        // A route may return the result of a call to its client.
+        const hasLeft = path.includes("()") && !this.#process.isRunning;
+        if (hasLeft || typeof name === "symbol" || name in Object.prototype) {
           return isFunction ? field.bind(target) : field;
         }
-        if (!this.#process.isAlive) return isFunction ? never : undefined;
+        if (!isFunction && !isService(field, new Set())) this.#refuseDead();
         return this.view(field, `${path}.${name}`, target);
       },
       set: (_, name, field) =>
@@ -70,27 +84,35 @@ export class EnvConnection {
         const args = given.map((one) =>
           isObject(one) && this.#originals.get(one) || one
         );
-        const call = (): unknown => Reflect.apply(target, self, args);
-        return this.#call(path, tagOf(target), call, brief(...args));
+        const call = (all: unknown[]): unknown =>
+          Reflect.apply(target, self, all);
+        return this.#call(path, tagOf(target), call, args);
       },
     });
+  }
+
+  /** Stops the code of a dead process, which no promise can do for synchronous code. */
+  #refuseDead(): void {
+    if (!this.#process.isAlive) throw new ProcessDied();
   }
 
   #call(
     path: string,
     tag: string,
-    call: () => unknown,
-    values: string,
+    call: (args: unknown[]) => unknown,
+    args: unknown[],
   ): unknown {
-    if (!this.#process.isAlive) return never();
-    const caller = WORK.getStore()?.title;
+    const [caller, values] = [WORK.getStore()?.title, brief(...args)];
     const text = `${caller ? `${caller} ` : ""}calls ${path}(${values})`;
     const remark: Remark = { kind: "call", text, values };
     const { promising } = this.#outside;
     if (tag === "AsyncFunction" || promising.has(path)) {
-      return this.#send(path, call, remark);
+      // The caller may reuse its buffer at once. Other objects keep their identity.
+      const sent = args.map((one) => Array.isArray(one) ? [...one] : one);
+      return this.#send(path, () => call(sent), remark);
     }
-    const result = call();
+    this.#refuseDead();
+    const result = call(args);
     if (isThenable(result)) {
       promising.add(path);
       return this.#answer(path, result, remark);
@@ -161,16 +183,19 @@ function tagOf(value: object): string {
   return Object.prototype.toString.call(value).slice(8, -1);
 }
 
-/** Returns true for a function that is no class, and for a plain object or an instance that has one. */
+/** Returns true for a function that is no class, for a plain object or an instance that has one, and for a collection of those objects. */
 function isService(value: unknown, seen: Set<object>): value is object {
   if (typeof value === "function") {
     const prototype = Object.getOwnPropertyDescriptor(value, "prototype");
     return prototype?.writable !== false;
   }
-  if (!isObject(value) || tagOf(value) !== "Object" || seen.has(value)) {
-    return false;
-  }
+  if (!isObject(value) || seen.has(value)) return false;
   seen.add(value);
+  if (Array.isArray(value) || value instanceof Map) {
+    const [first]: Iterable<unknown> = value.values();
+    return typeof first === "object" && isService(first, seen);
+  }
+  if (tagOf(value) !== "Object") return false;
   const parent = Reflect.getPrototypeOf(value);
   const fields = Object.values(Object.getOwnPropertyDescriptors(value));
   return fields.some((field) => isService(field.value, seen)) ||

@@ -17,6 +17,8 @@ const BATCH = 256;
 const MAX_AT_ONCE = 200_000;
 const REJECTION = "unhandledRejection";
 
+type Listener = (reason: unknown) => void;
+
 /** The sources of time and randomness of a machine. */
 export interface Place {
   readonly clock: Clock;
@@ -28,6 +30,9 @@ export interface Place {
 export function on({ clock }: Place, delay: number): Promise<void> {
   return new Promise((resolve) => void clock.after(delay, resolve));
 }
+
+/** What the code of a dead process gets from a synchronous use of `env`. */
+export class ProcessDied extends Error {}
 
 /** What the loop needs of a run. */
 export interface Run {
@@ -48,7 +53,7 @@ export class EventLoop implements Disposable {
   #hasDeath = false;
   #computing: Promise<unknown>[] = [];
   /** The listeners of the test runner, which would report the rejections of dead processes. */
-  readonly #resting = process.listeners(REJECTION);
+  readonly #resting = process.rawListeners(REJECTION) as Listener[];
 
   constructor() {
     for (const one of this.#resting) process.off(REJECTION, one);
@@ -67,9 +72,9 @@ export class EventLoop implements Disposable {
     this.#run = run;
     let [time, left] = [0, MAX_AT_ONCE];
     while (!run.hasEnded && left > 0) {
-      await this.#batch(run);
+      const steps = await this.#batch(run);
       await Promise.allSettled(this.#computing.splice(0));
-      left = run.clock.now() > time ? MAX_AT_ONCE : left - BATCH;
+      left = run.clock.now() > time ? MAX_AT_ONCE : left - steps;
       time = run.clock.now();
     }
     if (left <= 0) run.fail(new Error("a loop never lets time pass"));
@@ -102,15 +107,18 @@ export class EventLoop implements Disposable {
     }) ?? (() => {});
   }
 
-  #batch(run: Run): Promise<void> {
+  /** Resolves to the number of events that have run. */
+  #batch(run: Run): Promise<number> {
+    let steps = 0;
     const step = (): void => {
       this.place = null;
       if (run.hasEnded || this.#hasDeath || this.#computing.length > 0) return;
       let calls = 0;
+      steps++;
       try {
         run.clock.until(() => calls++ > 0, Infinity);
       } catch (error) {
-        run.fail(error, "a timer");
+        this.#fail(error, "a timer");
       }
     };
     setImmediate(() => [this.#isInBatch, this.#hasDeath] = [true, false]);
@@ -118,13 +126,19 @@ export class EventLoop implements Disposable {
     return new Promise((resolve) =>
       setImmediate(() => {
         [this.#isInBatch, this.place] = [false, null];
-        resolve();
+        resolve(steps);
       })
     );
   }
 
+  #fail(error: unknown, where: string): void {
+    if (this.#hasDeath || error instanceof ProcessDied) return;
+    this.#run?.fail(error, where);
+  }
+
   readonly #rejected = (reason: unknown): void => {
-    if (this.#hasDeath || isGuardedRejection(reason)) return;
-    this.#run?.fail(reason, "an unhandled rejection");
+    if (!isGuardedRejection(reason)) {
+      this.#fail(reason, "an unhandled rejection");
+    }
   };
 }

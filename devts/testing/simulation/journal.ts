@@ -28,7 +28,11 @@ export interface Moment {
   readonly verb: string;
   /** `true` if the application has written the subject. */
   readonly isOwn?: boolean;
+  /** The job, message or step that begins, or has succeeded. */
+  readonly task?: string | undefined;
 }
+
+export const BEGINS = "begins";
 
 export function nameOf({ subject, verb }: Moment): string {
   return `${subject} ${verb}`;

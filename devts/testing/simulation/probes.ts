@@ -9,14 +9,29 @@ import {
 import { FOR_SERVERS } from "@devts/node/objects/internal";
 import type { Storage } from "@devts/node/storage";
 import type { Place } from "./event_loop.ts";
-import { brief, type Moment, type Remark, shortened, WORK } from "./journal.ts";
+import {
+  BEGINS,
+  brief,
+  type Moment,
+  type Remark,
+  shortened,
+  WORK,
+} from "./journal.ts";
 import type { Planned } from "./plan.ts";
 
 /** One process of a server. */
 export interface Probed extends Place {
   readonly isAlive: boolean;
+  /** `true` in its own events. */
+  readonly isRunning: boolean;
   /** Counts a moment, and applies the faults that wait for it. Returns one that concerns only this call of `env`. */
   reach(moment: Moment, remark?: Remark): Planned | undefined;
+}
+
+interface Span extends Pick<Moment, "task"> {
+  readonly name: string;
+  readonly title: string;
+  readonly values: string;
 }
 
 const HEADER = "simulated-request";
@@ -26,7 +41,7 @@ const NONE = "-";
 /** Returns middleware that follows each request through events, calls, jobs, messages and steps. */
 export function tracing(process: Probed): Middleware {
   function span<T>(
-    { name, title, values }: Record<"name" | "title" | "values", string>,
+    { name, title, values, task }: Span,
     trace: string | undefined,
     work: () => T,
     thrownIn?: (result: Awaited<T>) => Thrown | undefined,
@@ -40,12 +55,12 @@ export function tracing(process: Probed): Middleware {
       isOwn ? { kind, text, values } : undefined;
     const end = (thrown: Thrown | undefined): void =>
       void process.reach(
-        { subject, verb: "ends", isOwn },
+        { subject, verb: "ends", isOwn, task: thrown ? undefined : task },
         thrown && say("error", `${title} throws ${brief(thrown.error)}`),
       );
     const settle = (result: Awaited<T>): void => end(thrownIn?.(result));
     return WORK.run({ request, title }, () => {
-      const begin = { subject, verb: "begins", isOwn };
+      const begin = { subject, verb: BEGINS, isOwn, task };
       process.reach(begin, say("work", `runs ${title}`));
       try {
         const result = work();
@@ -83,7 +98,8 @@ export function tracing(process: Probed): Middleware {
         name: `step "${step.split(" ")[0]}" of ${name}`,
         title: `step "${shortened(step)}" of ${run}`,
       };
-      return span({ ...names, values }, trace, work, thrownIn);
+      const task = id ? `${name} ${id} ${step}` : undefined;
+      return span({ ...names, values, task }, trace, work, thrownIn);
     },
   };
   const middleware: Middleware = {

@@ -1,5 +1,6 @@
 /** Tries one seed after the other. It explains the first failure, or else says what it has tried. */
-import { writeFileSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
 import { stripVTControlCharacters } from "node:util";
 import { isUnderTestClock, propertiesOf } from "@devts/node/internal";
 import { SIMULATION } from "../globals.ts";
@@ -18,7 +19,7 @@ import type { AnyOptions, AppReport } from "./types.ts";
 /** Real time between two lines of progress, in ms. */
 const PROGRESS = 10_000;
 /** Number of lines in a message, and in a picture. */
-const [STORY, PICTURE] = [10, 30];
+const [STORY, PICTURE] = [9, 30];
 /** Maximum number of names in the summary. */
 const MAX_NAMES = 20;
 
@@ -28,9 +29,10 @@ const print = (line: string): void => console.log(line);
 export async function search(options: AnyOptions): Promise<AppReport> {
   if (SIMULATION.isRunning || isUnderTestClock()) {
     throw new Error(
-      "Cannot simulate beside a test clock or another simulation: run such tests one after the other",
+      "Cannot simulate beside a test clock or another simulation: run such tests one after the other, with a timeout that lets each end",
     );
   }
+  if (options.picture) mkdirSync(dirname(options.picture), { recursive: true });
   SIMULATION.isRunning = true;
   try {
     // It waits for the start of a PGlite, too.
@@ -70,7 +72,8 @@ async function trySeeds(empty: Stage): Promise<AppReport> {
     if (last.failure) throw await explain(stage, last);
     for (const { kind, moment } of last.fired) {
       faults[kind] = (faults[kind] ?? 0) + 1;
-      met.add(last.counts.get(moment ?? "")?.subject);
+      // A wrong clock interrupts nothing.
+      met.add(kind === "clock" ? "" : last.counts.get(moment ?? "")?.subject);
     }
     for (const one of last.counts.values()) {
       if (one.isOwn) seen.add(one.subject);

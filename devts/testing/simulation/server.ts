@@ -10,6 +10,7 @@ import { nodeParts } from "../../compose/create_node.ts";
 import { postgres } from "../../postgres/mod.ts";
 import type { Database } from "./database.ts";
 import { EnvConnection, type Outside } from "./env.ts";
+import type { EventLoop } from "./event_loop.ts";
 import {
   type Journal,
   type Moment,
@@ -28,6 +29,7 @@ export interface Surroundings {
   readonly outside: Outside;
   readonly database: Database | null;
   readonly journal: Journal;
+  readonly loop: EventLoop;
   isCutOff(id: string): boolean;
   reach(server: Server, moment: Moment, remark?: Remark): Planned | undefined;
 }
@@ -54,6 +56,10 @@ export class Server implements Probed {
     this.machine = machine;
     ({ id: this.id, clock: this.clock, random: this.random } = machine);
     this.db = around.database?.connect(this);
+  }
+
+  get isRunning(): boolean {
+    return this.#around.loop.place === this;
   }
 
   get isCutOff(): boolean {

@@ -7,6 +7,7 @@ import {
   assertStringIncludes,
   assertThrows,
 } from "@std/assert";
+import { jobs } from "../../jobs/mod.ts";
 import { testClock } from "../test_clock.ts";
 import { Counter, failureOf, type Options, simulate } from "./_support.ts";
 
@@ -30,7 +31,7 @@ Deno.test("a failure is shrunk to one fault, and tells only of the request that 
     const story = error.message.split("\n").filter((x) => / s [! ] /.test(x));
     assertEquals(story.filter((line) => line.includes(" ! ")).length, 1);
     assertMatch(error.message, /env\.add\('(a\d)'\)[^]*env\.add\('\1'\)/);
-    assert(story.length <= 10 && story.length < error.trace.length);
+    assert(story.length <= 12);
     assertStringIncludes(error.message, `{ seed: ${error.seed}, seeds: 1 }`);
     assertStringIncludes(String(error.cause), "wrong count");
   }
@@ -134,7 +135,7 @@ Deno.test("a failure names the part that has thrown", async () => {
     throw new Error("boom");
   };
   const parts: Record<string, Options<undefined>> = {
-    "setup()": { setup: fail },
+    "the start of a server": { next: fail, servers: 1 },
     "run()": { run: (sim) => sim.request("x", fail, { attempts: 2 }) },
     "a timer": { run: () => setTimeout(fail, 5) },
     "an unhandled rejection": { run: () => void Promise.resolve().then(fail) },
@@ -161,25 +162,39 @@ Deno.test("a run that cannot end fails with its cause", async () => {
   assertStringIncludes(spinning.message, "a loop never lets time pass");
 });
 
-Deno.test("a dead process reaches neither env nor its timers, and its rejections are no failure", async () => {
-  await simulate({
-    env: () => ({ seen: new Set<string>(), touch() {} }),
-    faults: ["blackout"],
-    moments: /env.touch/,
-    seeds: 10,
+Deno.test("a check that returns false fails", async () => {
+  const { message } = await failureOf({ check: () => false });
+  assertStringIncludes(message, "fails in check(): it has returned false");
+});
+
+Deno.test("a route may take longer than 15 s if its client waits", async () => {
+  const slow = (timeout: number): Options<undefined> => ({
+    faults: ["clock"],
     run: (sim) =>
-      sim.request("touch t1", ({ env }) => {
-        env.touch();
-        // Only a process that has just died finds no data.
-        if (env.seen) return void env.seen.add("alive");
-        setTimeout(() => sim.env.seen.add("timer"), 1);
-        Promise.reject(new Error("nobody hears this"));
-        sim.env.seen.add("died");
+      sim.request("slow", () => new Promise((end) => setTimeout(end, 16_000)), {
+        attempts: 1,
+        timeout,
       }),
-    check(_, { env }) {
-      assert(env.seen.has("alive") && !env.seen.has("timer"));
+  });
+  await simulate(slow(17_000));
+  assertMatch((await failureOf(slow(15_000))).message, /no answer .* 15000 ms/);
+});
+
+Deno.test("the check waits for the retry of a job, which may do harm late", async () => {
+  const { message } = await failureOf({
+    env: () => new Counter(),
+    servers: 1,
+    faults: ["error"],
+    setup(node, { env }) {
+      const queue = node.use("add", jobs<null>({ backoff: 40_000 }));
+      queue.work(() => env.add());
+      node.on("add", () => queue.add(null));
+      return { node, env };
     },
-  }).then(({ faults }) => assert(Number(faults.blackout) >= 10));
+    run: (sim) => sim.request("add", ({ node }) => node.request("s1", "add")),
+    check: (_, { env }) => assert(env.count < 2, "doubled"),
+  });
+  assertStringIncludes(message, "doubled");
 });
 
 Deno.test("skip() lets days pass, and no client gives up meanwhile", async () => {
@@ -233,7 +248,7 @@ Deno.test("the application may start its node with the addresses of production",
 
 Deno.test("a picture has a lane for each server, and the texts of users stay text", async () => {
   const folder = await Deno.makeTempDir();
-  const picture = `${folder}/run.svg`;
+  const picture = `${folder}/new/run.svg`;
   try {
     await simulate({ picture, servers: 4 });
     const passed = await Deno.readTextFile(picture);

@@ -65,11 +65,13 @@ export function storyOf(
       .map(({ line }) => line),
   );
   const rows: (Line | number)[] = [];
-  for (const line of related) {
+  for (const [at, line] of related.entries()) {
     const last = rows.at(-1);
+    const next = related[at + 1];
     if (chosen.has(line)) rows.push(line);
     else if (typeof last === "number") rows[rows.length - 1] = last + 1;
-    else rows.push(1);
+    // To mark a single line takes as much room as to show it.
+    else rows.push(!next || chosen.has(next) ? line : 1);
   }
   const missing = lacking.filter(({ request, kind }) =>
     suspects.has(request) && kind !== "error"
@@ -89,7 +91,7 @@ export function linesOf({ rows, missing }: Story): string[] {
 }
 
 export function omitted(count: number): string {
-  return count === 1 ? "1 more line" : `${count} more lines`;
+  return `${count} more lines`;
 }
 
 export function lack(line: Line): string {

@@ -6,6 +6,7 @@ import { Cluster, type Director } from "./cluster.ts";
 import { type EventLoop, on, type Run } from "./event_loop.ts";
 import { inflict } from "./faults.ts";
 import {
+  BEGINS,
   CHECK,
   type Journal,
   type Moment,
@@ -23,6 +24,8 @@ const SETTLE = 10_000;
 const GRACE = [10_000, 30_000, 50_000];
 /** Maximum time of a run without what it skips, in ms. */
 const LIMIT = 1_200_000;
+/** Maximum number of starts that fail in a run. Those during all its partitions stay below it. */
+const MAX_STARTS = 150;
 
 /** What all runs of a search share. */
 export interface Stage {
@@ -88,6 +91,9 @@ class Trial implements Director, Run {
   #novel = 0;
   /** Number of faults that have not ended. */
   #open = 0;
+  #failedStarts = 0;
+  /** The jobs, messages and steps that have begun and not succeeded. They may still run again. */
+  readonly #unfinished = new Set<string>();
 
   constructor(stage: Stage, seed: number, plan: readonly Planned[]) {
     ({ options: this.options, loop: this.loop } = stage);
@@ -123,7 +129,9 @@ class Trial implements Director, Run {
   }
 
   cannotStart(error: unknown): void {
-    if (this.#phase === "setup") this.fail(error);
+    const isHopeless = this.#phase === "setup" ||
+      ++this.#failedStarts > MAX_STARTS;
+    if (isHopeless) this.fail(error, "the start of a server");
   }
 
   readonly reach = (
@@ -139,7 +147,10 @@ class Trial implements Director, Run {
         (server.isAlive ? "" : ", sent before it died");
       this.#cluster.journal.note(server.id, { ...remark, text, key: name });
     }
-    if (this.#phase !== "run" || !server.isAlive) return;
+    if (!server.isAlive) return;
+    const { task, verb } = moment;
+    if (task) this.#unfinished[verb === BEGINS ? "add" : "delete"](task);
+    if (this.#phase !== "run") return;
     const nth = (this.#counts.get(name)?.count ?? 0) + 1;
     this.#counts.set(name, { ...moment, count: nth });
     const novel = this.#calm?.has(name) ? 0 : ++this.#novel;
@@ -181,7 +192,10 @@ class Trial implements Director, Run {
     this.#phase = "check";
     this.#hash = cluster.network.hash;
     for (const time of this.#grace) {
-      if (await this.#check(result).then(() => true, () => false)) return;
+      const isQuiet = this.#unfinished.size === 0;
+      if (isQuiet && await this.#check(result).then(() => true, () => false)) {
+        return;
+      }
       await on(outside, time);
     }
     await this.#check(result);
@@ -211,7 +225,9 @@ class Trial implements Director, Run {
       for (const server of ready) {
         await on(server, 0);
         try {
-          await this.options.check(server.app, { env, result, db: server.db });
+          const end = { env, result, db: server.db };
+          if (await this.options.check(server.app, end) !== false) continue;
+          throw new Error("it has returned false");
         } finally {
           this.loop.witness(CHECK);
         }

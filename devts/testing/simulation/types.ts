@@ -53,16 +53,20 @@ export interface Simulation<App, Env> {
   /** The fakes of other systems, without delays or faults. */
   readonly env: Env;
   /**
-   * Runs a route on a random server, and resolves to its result. If the route throws, or gives no answer in 15 s, the
+   * Runs a route on a random server, and resolves to its result. If the route throws, or gives no answer in time, the
    * client sends the request again. So return a refusal as a value.
    *
    * @param title The kind of the request and its id, such as `order o1`. Stories follow it through all handlers.
-   * @param options It rejects after `attempts`, by default 30. `server` chooses a server by its id.
+   * @param options By default, it has 30 `attempts` with a `timeout` of 15,000 ms each. `server` is the id of one.
    */
   request<T>(
     title: string,
     route: (app: App) => T | PromiseLike<T>,
-    options?: { readonly attempts?: number; readonly server?: string },
+    options?: {
+      readonly attempts?: number;
+      readonly timeout?: number;
+      readonly server?: string;
+    },
   ): Promise<T>;
   /** Waits for a time in ms. */
   sleep(time: number): Promise<void>;
@@ -93,7 +97,7 @@ export interface SimulateAppOptions<App, Env, Result, Db> {
     Record<string, (sim: Simulation<App, Env>) => unknown>
   >;
   /**
-   * Throws if the data is wrong. It runs on each server after all faults have ended. If it throws, it is repeated for
+   * Throws or returns `false` if the data is wrong. It runs on each server after all faults have ended. If it fails, it is repeated for
    * 90 s, so it must change nothing.
    */
   readonly check: (

@@ -37,8 +37,7 @@ export function requestOf(
   key: string,
   { kind, address, token }: ChildRow,
   op: "ask" | "cancel" | Verdict,
-  keepUntil = 0,
-  isGone = false,
+  { keepUntil = 0, isGone = false, hasVerdict = false } = {},
 ): Item {
   const replyTo = [addressOfRun(scope.name, parent.id), key, token] as const;
   if (kind === "method") return callItem(scope, "", address, "", [], replyTo);
@@ -46,6 +45,7 @@ export function requestOf(
   const request: ChildRequest<never> = {
     op,
     ...isGone && { isGone },
+    ...hasVerdict && { hasVerdict },
     id,
     replyTo,
     ...keepUntil > 0 && { keepUntil },
@@ -235,7 +235,8 @@ export class Children {
   cancel(call: ChildCall, cancelledBy: "run" | "timeout"): void {
     const child = call.row?.child;
     if (!child || !this.#cancellable.delete(call)) return;
-    this.#request(call, child, "cancel");
+    const hasVerdict = child.kind === "job" || cancelledBy === "timeout";
+    this.#request(call, child, "cancel", hasVerdict);
     this.#journal.change(call, {
       child: { ...child, cancelledBy },
       due: undefined,
@@ -244,10 +245,17 @@ export class Children {
     if (child.retryAt !== undefined) this.#request(call, child, "ask");
   }
 
-  #request({ key }: ChildCall, child: ChildRow, op: "ask" | "cancel"): void {
+  #request(
+    { key }: ChildCall,
+    child: ChildRow,
+    op: "ask" | "cancel",
+    hasVerdict = false,
+  ): void {
     const { id, origin: { nonce }, outbox } = this.#run;
     outbox.post([
-      requestOf(this.#context.scope, { id, nonce }, key, child, op),
+      requestOf(this.#context.scope, { id, nonce }, key, child, op, {
+        hasVerdict,
+      }),
     ]);
   }
 

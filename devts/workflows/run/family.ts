@@ -263,8 +263,7 @@ export class Family {
         key,
         child,
         op,
-        until,
-        isGone,
+        { keepUntil: until, isGone },
       ),
     ]);
   }

@@ -37,7 +37,7 @@ export const CASES: readonly Case[] = [
   ["a race across an await", race, /env\.price[^]*env\.price[^]*: true/],
   ["a retried request", retried, /topUp +\[(.*)\][^]*topUp +\[\1\]/],
   ["a rollback", rollback, /with next\(\)[^]*Priced\.place[^]*with setup\(\)/],
-  ["two plain calls", twoCalls, /Account\.book[^]*a client gets/],
+  ["two plain calls", twoCalls, /(Account\.book  [^]*){3}/],
 ];
 
 const log = (): void => {};
