@@ -1,6 +1,6 @@
 /** `Node.start`: listens, finds the other nodes, and waits until every feature is ready. */
 import { isPromise } from "./common/callbacks.ts";
-import type { Address, Listener } from "@devts/transport";
+import type { Address } from "@devts/transport";
 import { backoff } from "@devts/routing/internal";
 import { propertiesOf } from "./common/properties.ts";
 import {
@@ -11,11 +11,14 @@ import {
 import { listed } from "./common/options.ts";
 import { unlessAborted } from "./common/unless_aborted.ts";
 import type { NodeContext } from "./context.ts";
+import {
+  listenEverywhere,
+  listenOnLoopback,
+  PORT,
+} from "./network/default_listeners.ts";
 import type { Network } from "./network/network.ts";
 import type { StartOptions } from "./types.ts";
 
-/** The cluster port, unless it is in use. */
-const PORT = 7946;
 /** Time after which the log first says what the start waits for, and the longest interval, in ms. */
 const FIRST_REPORT = 2_000;
 const MAX_REPORT = 30_000;
@@ -108,29 +111,15 @@ export class Startup {
 
   /** Listens on the first default address that is free. */
   async #listenAnywhere(): Promise<void> {
-    let failure: unknown;
-    for (const address of this.#defaultAddresses()) {
-      try {
-        return void await this.#context.network.listen(address);
-      } catch (error) {
-        failure = error;
-      }
-    }
-    throw failure;
-  }
-
-  #defaultAddresses(): readonly (Address | Listener)[] {
-    const { schemes, node, context } = this.#context;
+    const { schemes, node, network, context } = this.#context;
     const [first = "tcp"] = schemes;
     const scheme = schemes.includes("tcp") ? "tcp" : first;
+    const listen = (address: Address): Promise<Address> =>
+      network.listen(address);
     if (scheme === "memory" || scheme === "virtual") {
-      return [`${scheme}://${context.id}`];
-    }
-    // `[::]` also accepts IPv4, but some containers have no IPv6.
-    const hosts = node.mayListenOutside ? ["[::]", "0.0.0.0"] : ["127.0.0.1"];
-    return [PORT, 0].flatMap((port) =>
-      hosts.map((host) => `${scheme}://${host}:${port}`)
-    );
+      await listen(`${scheme}://${context.id}`);
+    } else if (node.mayListenOutside) await listenEverywhere(listen, scheme);
+    else await listenOnLoopback(listen, scheme);
   }
 
   #entryNodes(join: StartOptions["join"]): Address[] {
