@@ -514,9 +514,9 @@ async function backUp(
     await sync(part, "r+");
     const former = await applyJournals(path);
     try {
-      await removeAll(JOURNALS.map((end) => path + end));
-      // Windows replaces no file that is open.
+      // Windows deletes and replaces no file that is open.
       if (platform === "win32") former?.close();
+      await removeAll(JOURNALS.map((end) => path + end));
       await rename(part, path);
     } finally {
       if (former?.isOpen) former.close();
