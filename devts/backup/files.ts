@@ -1,5 +1,5 @@
 /** Reads and writes the files of backups. */
-import { rmSync } from "node:fs";
+import { fsync, rmSync } from "node:fs";
 import {
   type FileHandle,
   open,
@@ -11,6 +11,7 @@ import {
 } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 import process from "node:process";
+import { promisify } from "node:util";
 import { propertiesOf } from "@devts/node/internal";
 import { BackupParser, type Header, MAGIC, type Source } from "./format.ts";
 import { copyOfPipe, pipeTo } from "./pipes.ts";
@@ -122,12 +123,12 @@ class AtomicFile implements Sink {
 
   async commit(): Promise<void> {
     await this.#writing;
-    await this.#handle.sync();
+    await sync(this.#handle);
     await this.#handle.close();
     await rename(this.#partial, this.#path);
     // Not all systems can open a directory.
     const folder = await open(dirname(this.#path), "r").catch(() => null);
-    await folder?.sync().catch(() => {});
+    if (folder) await sync(folder).catch(() => {});
     await folder?.close();
   }
 
@@ -137,6 +138,11 @@ class AtomicFile implements Sink {
     await this.#handle.close().catch(() => {});
     await rm(this.#partial, { force: true });
   }
+}
+
+/** Makes a file durable. With Yarn's Plug'n'Play, `handle.sync` throws. */
+function sync(handle: FileHandle): Promise<void> {
+  return promisify(fsync)(handle.fd);
 }
 
 /** Follows symbolic links, also to a file that does not exist yet, so that no link is replaced. */

@@ -2,6 +2,7 @@
  * The worker thread of `sqlite()`, so that the event loop does not wait for the disk. It gets
  * one request after the other: open a table, read a page, commit rows, take a snapshot, back up, close.
  */
+import { fsync } from "node:fs";
 import { open, rename, rm, stat } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 import process, { platform, versions } from "node:process";
@@ -569,7 +570,10 @@ async function removeAll(files: readonly string[]): Promise<void> {
 async function sync(path: string, flags: string): Promise<void> {
   const file = await open(path, flags);
   try {
-    await file.sync();
+    // With Yarn's Plug'n'Play, `file.sync` throws.
+    await new Promise<void>((resolve, reject) =>
+      fsync(file.fd, (error) => error ? reject(error) : resolve())
+    );
   } finally {
     await file.close();
   }
