@@ -29,7 +29,7 @@ export function listenEverywhere(
   scheme: string,
   { platform, isDeno }: System = {
     platform: globalThis.process?.platform,
-    isDeno: typeof Deno !== "undefined",
+    isDeno: globalThis.process?.versions?.deno !== undefined,
   },
 ): Promise<void> {
   // `[::]` also accepts IPv4, but some containers have no IPv6. Other systems than Linux let `0.0.0.0` share
