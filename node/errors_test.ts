@@ -42,7 +42,7 @@ Deno.test("Node.listen() names the address that is in use", async () => {
     ConnectionError,
   );
   assertStringIncludes(error.message, `Cannot listen on "${address}": `);
-  assertStringIncludes(error.message, "in use");
+  assertStringIncludes(error.message, "another program listens there");
 });
 
 /** Unusable addresses, with the expected error messages. */

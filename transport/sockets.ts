@@ -106,7 +106,11 @@ export function connectionError(
   cause: unknown,
 ): ConnectionError {
   const detail = cause instanceof Error ? cause.message : String(cause);
-  const advice = /address already in use/i.test(detail)
+  // Windows words it differently, and the errors of QUIC have no code.
+  const isInUse =
+    cause instanceof Error && "code" in cause && cause.code === "EADDRINUSE" ||
+    /address already in use/i.test(detail);
+  const advice = isInUse
     ? "; another program listens there, perhaps an earlier start of this one: end it, or choose another port"
     : "";
   return new ConnectionError(
