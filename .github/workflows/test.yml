@@ -20,7 +20,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # The head of `.ci/run` describes them.
+        # The heads of `.ci/run` and of the files in `.ci/platforms` describe them.
         stages:
           - static
           - quick
@@ -31,10 +31,16 @@ jobs:
           - simulated
           - released
           - postgres13 runtimes
+          - packages
+          - frameworks
+          - databases
+          - deploy
+          - windows
           - jsr
           - search
         exclude:
           - stages: ${{ inputs.depth != 'long' && 'search' || '' }}
+          - stages: ${{ inputs.depth != 'long' && 'windows' || '' }}
     runs-on: ubuntu-latest
     timeout-minutes: ${{ inputs.depth == 'long' && 120 || 40 }}
     env:
@@ -55,3 +61,36 @@ jobs:
           init-shell: none
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: bash .ci/run ${{ matrix.stages }}
+
+  # The stage `windows` has only Wine. These are the real systems.
+  systems:
+    name: ${{ matrix.os }}
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [windows-latest, macos-latest]
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 40
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+      - uses: denoland/setup-deno@v2
+        with:
+          deno-version: 2.9.6
+      - uses: oven-sh/setup-bun@v2
+        with:
+          bun-version: 1.5.0
+      - name: Build the npm package
+        shell: bash
+        run: |
+          deno task npm
+          echo "TARBALL=$(ls devts-devts-*.tgz)" >>"$GITHUB_ENV"
+      - run: deno task test --no-check tests/platforms/smoke_test.ts
+        env:
+          SETUPS: node,deno,bun
+      - run: deno task example
+      # With `CI`, the tests that need PostgreSQL could not be skipped.
+      - run: env -u CI deno task test
+        shell: bash
