@@ -63,7 +63,7 @@ export function thisMachine(): Machine {
       }
     });
   return {
-    missing: Object.entries(PACKAGES)
+    missing: Object.entries(Deno.build.os === "linux" ? PACKAGES : {})
       .filter(([, program]) => !isInstalled(program)).map(([name]) => name),
     hasRuntimes: Boolean(Deno.env.get("RUNTIMES")),
   };

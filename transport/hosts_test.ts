@@ -48,29 +48,36 @@ const TRANSPORTS: readonly (readonly [string, string, Transport])[] = [
   ["wrapTransport()", "tcp", wrapTransport(combine(tcp(), memory()), {})],
 ];
 for (const [name, scheme, transport] of TRANSPORTS) {
-  Deno.test(`${name} dials an IP address and checks the name of the other end`, async () => {
-    const listener = await transport.listen(`${scheme}://127.0.0.1:0`);
-    const { port } = new URL(listener.address);
-    // This name does not resolve, and the certificate has no other one.
-    const address = `${scheme}://replicas.invalid:${port}`;
-    const at = { host: "replicas.invalid", ip: "127.0.0.1" };
-    const dialling = transport.connect(address, { at }).then(
-      async (dialled) => {
-        await dialled.send(Uint8Array.of(7));
-        return dialled;
-      },
-    );
-    for await (const accepted of listener) {
-      assertEquals(await accepted.receive(), Uint8Array.of(7));
-      if (scheme !== "quic") assertEquals(accepted.local, listener.address);
-      await Promise.all([accepted.close(), (await dialling).close()]);
-      break;
-    }
-    await listener.close();
-    assertEquals(await transport.resolve?.(address), []);
-    const local = await transport.resolve?.(`${scheme}://localhost:${port}`);
-    assert(local !== undefined && local.length > 0);
-  });
+  const ignore = scheme === "quic" && Deno.env.has("WINEPREFIX") &&
+    Deno.build.os === "windows";
+  const reason = ignore ? " (skipped: Wine cannot open a socket for QUIC)" : "";
+  Deno.test(
+    `${name} dials an IP address and checks the name of the other end${reason}`,
+    { ignore },
+    async () => {
+      const listener = await transport.listen(`${scheme}://127.0.0.1:0`);
+      const { port } = new URL(listener.address);
+      // This name does not resolve, and the certificate has no other one.
+      const address = `${scheme}://replicas.invalid:${port}`;
+      const at = { host: "replicas.invalid", ip: "127.0.0.1" };
+      const dialling = transport.connect(address, { at }).then(
+        async (dialled) => {
+          await dialled.send(Uint8Array.of(7));
+          return dialled;
+        },
+      );
+      for await (const accepted of listener) {
+        assertEquals(await accepted.receive(), Uint8Array.of(7));
+        if (scheme !== "quic") assertEquals(accepted.local, listener.address);
+        await Promise.all([accepted.close(), (await dialling).close()]);
+        break;
+      }
+      await listener.close();
+      assertEquals(await transport.resolve?.(address), []);
+      const local = await transport.resolve?.(`${scheme}://localhost:${port}`);
+      assert(local !== undefined && local.length > 0);
+    },
+  );
 }
 
 Deno.test("a QUIC socket is bound to the family of the IP address that it dials", () => {

@@ -234,7 +234,8 @@ async function readAll(conn: SocketConn, size: number): Promise<number[]> {
 
 async function writeAll(conn: SocketConn, bytes: Uint8Array): Promise<void> {
   for (let at = 0; at < bytes.length;) {
-    at += await conn.write(bytes.subarray(at));
+    // Windows accepts a single write of any size at once.
+    at += await conn.write(bytes.subarray(at, at + 1024 * 1024));
   }
 }
 

@@ -2,6 +2,9 @@ import { assertEquals, assertRejects } from "@std/assert";
 import { DISK } from "./files.ts";
 import { MAGIC } from "./format.ts";
 
+/** Windows has no permission bits, and lets only administrators create symbolic links. */
+const IS_POSIX = Deno.build.os !== "windows";
+
 Deno.test("a backup file is private, appears when it is complete, and replaces only a backup", async () => {
   await using stack = new AsyncDisposableStack();
   const folder = await Deno.makeTempDir();
@@ -19,7 +22,7 @@ Deno.test("a backup file is private, appears when it is complete, and replaces o
       file.append([MAGIC]),
       file.append([Uint8Array.of(last)]),
     ]);
-    for (const name of await names()) {
+    for (const name of IS_POSIX ? await names() : []) {
       assertEquals(
         ((await Deno.stat(`${folder}/${name}`)).mode ?? 0) & 0o777,
         0o600,
@@ -33,10 +36,12 @@ Deno.test("a backup file is private, appears when it is complete, and replaces o
   await write(path, 3, false);
   assertEquals(await Deno.readFile(path), Uint8Array.of(...MAGIC, 2));
 
-  await Deno.symlink(path, `${folder}/latest`);
-  await write(`${folder}/latest`, 4, true);
-  assertEquals(await Deno.readFile(path), Uint8Array.of(...MAGIC, 4));
-  assertEquals(await names(), ["latest", "shop.devts"]);
+  if (IS_POSIX) {
+    await Deno.symlink(path, `${folder}/latest`);
+    await write(`${folder}/latest`, 4, true);
+    assertEquals(await Deno.readFile(path), Uint8Array.of(...MAGIC, 4));
+    assertEquals(await names(), ["latest", "shop.devts"]);
+  }
 
   await Deno.writeTextFile(path, "SQLite format 3");
   await assertRejects(() => DISK.create(path), Error, "is no backup");

@@ -42,14 +42,13 @@ Deno.test("createIdentityFile() creates a new file that only its owner can read"
   inFolder(async (folder) => {
     const path = `${folder}/node.json`;
     const made = await createIdentityFile(path);
-    const { mode } = await Deno.stat(path);
-    if (mode !== null) assertEquals(mode & 0o777, 0o600);
     assertEquals((await readIdentityFile(path)).id, made.id);
     await assertRejects(
       () => createIdentityFile(path),
       Deno.errors.AlreadyExists,
     );
     if (Deno.build.os === "windows") return;
+    assertEquals(((await Deno.stat(path)).mode ?? 0) & 0o777, 0o600);
     await Deno.chmod(path, 0o644);
     await assertRejects(
       () => readIdentityFile(path),
