@@ -18,5 +18,5 @@ exec unshare --mount --net --pid --fork --kill-child --mount-proc sh -ec '
   ip link set lo up
   mount --bind "$0/debian/usr" /usr
   # The server saves the registry when it ends.
-  trap "/usr/lib/wine/wineserver --kill" EXIT
+  trap "/usr/lib/wine/wineserver --kill || true" EXIT
   /usr/lib/wine/wine64 "$@"' "$folder" "$@"
