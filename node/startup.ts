@@ -118,8 +118,13 @@ export class Startup {
       network.listen(address);
     if (scheme === "memory" || scheme === "virtual") {
       await listen(`${scheme}://${context.id}`);
-    } else if (node.mayListenOutside) await listenEverywhere(listen, scheme);
-    else await listenOnLoopback(listen, scheme);
+    } else if (node.mayListenOutside) {
+      await listenEverywhere(
+        listen,
+        scheme,
+        (text) => context.diagnostics.warn(text),
+      );
+    } else await listenOnLoopback(listen, scheme);
   }
 
   #entryNodes(join: StartOptions["join"]): Address[] {

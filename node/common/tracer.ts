@@ -11,6 +11,8 @@ export const MAX_TRACE = 1_000;
 
 /** What only some spans of handlers have. */
 export interface SpanDetails<T> {
+  /** The key of the object whose method runs. */
+  readonly key?: string;
   /** The consumer that processes messages of a topic. */
   readonly consumer?: { readonly topic: string; readonly name: string };
   /** The trace contexts of all messages of a batch. */

@@ -1,5 +1,6 @@
 /** Where a node listens if `start` gets no address. */
 import type { Address } from "@devts/transport";
+import { reasonOf } from "../errors.ts";
 import { withHost } from "./address.ts";
 
 /** The cluster port, unless it is in use. */
@@ -27,6 +28,7 @@ export function listenOnLoopback(
 export function listenEverywhere(
   listen: Listen,
   scheme: string,
+  warn: (text: string) => void,
   { platform, isDeno }: System = {
     platform: globalThis.process?.platform,
     isDeno: globalThis.process?.versions?.deno !== undefined,
@@ -42,7 +44,11 @@ export function listenEverywhere(
   const listenOnBoth: Listen = async (address) => {
     const bound = await listen(address);
     const ipv4 = withHost(bound, "0.0.0.0");
-    return ipv4 === bound ? bound : await listen(ipv4);
+    if (ipv4 === bound) return bound;
+    return await listen(ipv4).catch((error) => {
+      warn(`accepts only IPv6: ${reasonOf(error)}`);
+      return bound;
+    });
   };
   return listenOnFirst(isIpv6Only ? listenOnBoth : listen, scheme, places);
 }

@@ -7,7 +7,7 @@ const MAC: System = { platform: "darwin", isDeno: true };
 const WINDOWS: System = { platform: "win32", isDeno: true };
 
 /**
- * Starts servers one after another, and returns the hosts and ports of each. Only the same host and port
+ * Starts servers one after another, and returns the hosts, ports and warnings of each. Only the same host and port
  * conflict, as on macOS and Windows. The free ports are 1, 2 and so on.
  */
 async function start(
@@ -27,7 +27,7 @@ async function start(
       own.push(place.replace(/:0$/, () => `:${++port}`));
       return Promise.resolve(`tcp://${own.at(-1)}`);
     };
-    await listenEverywhere(listen, "tcp", system);
+    await listenEverywhere(listen, "tcp", (text) => own.push(text), system);
     servers.push(own);
   }
   return servers;
@@ -40,9 +40,9 @@ Deno.test("Deno on Windows listens for IPv6 and for IPv4, on one port", async ()
   ]);
 });
 
-Deno.test("Deno on Windows also takes a free port if another program has the cluster port for IPv4", async () => {
+Deno.test("Deno on Windows warns if another program has the cluster port for IPv4", async () => {
   assertEquals(await start(1, WINDOWS, /^0\.0\.0\.0:7946/), [
-    ["[::]:7946", "[::]:1", "0.0.0.0:1"],
+    ["[::]:7946", "accepts only IPv6: Cannot listen on 0.0.0.0:7946"],
   ]);
 });
 

@@ -1,5 +1,5 @@
 /** The machines of a run: servers that start, stop and restart, their disks, and the database. */
-import { hashText } from "@devts/node/internal";
+import { hashText, isThenable } from "@devts/node/internal";
 import { Disk } from "@devts/node/testing/internal";
 import type { ObservedMachine } from "@devts/routing/internal";
 import {
@@ -91,6 +91,9 @@ export class Cluster implements Surroundings {
     await this.database?.reset();
     await on(this.outside, 0);
     this.env = this.options.env?.();
+    if (isThenable(this.env)) {
+      throw new TypeError("`env` must return its fakes, and not a promise");
+    }
     for (const id of this.ids) {
       this.#machine(id, () => this.servers.get(id), (one) => this.#boot(one));
       await on(this.outside, 1);

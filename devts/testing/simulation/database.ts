@@ -5,6 +5,7 @@
 import { propertiesOf } from "@devts/node/internal";
 import { invoke } from "../../postgres/libraries/library.ts";
 import { on, type Place } from "./event_loop.ts";
+import { brief, shortened } from "./journal.ts";
 import type { Probed } from "./probes.ts";
 import type { SimulatedDatabase } from "./types.ts";
 
@@ -57,13 +58,17 @@ export class Database {
       isInTransaction: () => false,
       transaction: (body: (tx: object) => unknown) =>
         this.#transact(client, body),
-    }, this.#methods(send));
+    }, this.#methods(client, send));
   }
 
-  #methods(send: Send): SimulatedDatabase {
+  #methods(client: Client, send: Send): SimulatedDatabase {
     const db = propertiesOf(this.#db);
     const method = (name: string) => (...args: unknown[]) =>
-      send(async () => await invoke(db, name, ...args));
+      send(async () => {
+        const result = await invoke(db, name, ...args);
+        noteWrite(client, args);
+        return result;
+      });
     const all = { query: method("query"), exec: method("exec") };
     return Object.assign({ sql: method("sql") }, all);
   }
@@ -110,7 +115,7 @@ export class Database {
         renew();
         await this.#db.exec("begin");
       });
-      const result = await body({ ...this.#methods(send), rollback });
+      const result = await body({ ...this.#methods(client, send), rollback });
       if (isRolledBack) return result;
       client.reach({ subject, verb: "is open" });
       await send(async () => {
@@ -147,6 +152,20 @@ export class Database {
     await travel();
     return result;
   }
+}
+
+/** Makes a moment of a statement that changes a table of the application. */
+function noteWrite(client: Client, [sql, given]: readonly unknown[]): void {
+  const [verb] = /^(?:insert|update|delete)/i.exec(String(sql).trim()) ?? [];
+  if (!verb || /\bdevts"?\./.test(String(sql))) return;
+  const values = Array.isArray(given) ? brief(...given) : "";
+  client.reach({ subject: `an SQL ${verb.toLowerCase()}`, verb: "has run" }, {
+    kind: "call",
+    text: `runs ${shortened(String(sql).trim(), 60)}${
+      values && ` with ${values}`
+    }`,
+    values,
+  });
 }
 
 function broken(why: string): Error {

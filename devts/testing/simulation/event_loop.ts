@@ -31,6 +31,20 @@ export function on({ clock }: Place, delay: number): Promise<void> {
   return new Promise((resolve) => void clock.after(delay, resolve));
 }
 
+/** Rejects if a test runner has replaced the immediates of `node:timers`, as no event would ever run. */
+export async function expectRealTimers(): Promise<void> {
+  let hasFired = false;
+  setImmediate(() => hasFired = true);
+  // Each digest takes a turn of the real event loop.
+  for (let turn = 0; turn < 1_000; turn++) {
+    await crypto.subtle.digest("SHA-1", new Uint8Array(1_024));
+    if (hasFired) return;
+  }
+  throw new Error(
+    "Cannot simulate under fake timers: turn them off for this test",
+  );
+}
+
 /** What the code of a dead process gets from a synchronous use of `env`. */
 export class ProcessDied extends Error {}
 

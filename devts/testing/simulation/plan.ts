@@ -7,6 +7,9 @@ import type { AnyOptions } from "./types.ts";
 /** The verbs of the moments at which a call of `env` can hang or fail. */
 export const [SENT, ANSWERS] = ["is sent", "answers"];
 
+/** The verbs of the moments that follow an effect, the most telling first. */
+const EFFECTS = [ANSWERS, "has run", "commits", "returns", "is done", "ends"];
+
 /** Maximum number of faults, and of actions. The first seeds have half as many, so a simple mistake shrinks fast. */
 const [MAX_FAULTS, GENTLE_SEEDS] = [8, 4];
 /** Share of the faults that wait for a moment which only other faults cause, such as a compensation. */
@@ -59,9 +62,17 @@ export function planOf(
     ...some(Object.keys(actions)),
     ...next ? ["deploy"] : [],
   ];
+  // Most mistakes show if all is lost just after an effect. So every other seed begins with the next such moment.
+  const effects = EFFECTS.flatMap((verb) =>
+    targetsOf("blackout").filter((one) => one.verb === verb)
+  );
+  const swept = seed % 2 === 1 && faults.includes("blackout")
+    ? effects[(seed - 1) / 2 % effects.length]
+    : undefined;
+  if (swept) kinds[0] = "blackout";
   return kinds.map((kind, at) => {
     const targets = targetsOf(kind);
-    const target = targets[below(targets.length)];
+    const target = at === 0 && swept || targets[below(targets.length)];
     const isNovel = !target || at > 0 && kind !== "deploy" && random() < NOVEL;
     return {
       kind,

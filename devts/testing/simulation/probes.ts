@@ -90,10 +90,14 @@ export function tracing(process: Probed): Middleware {
     inject: () => WORK.getStore()?.request || NONE,
     within: (trace = NONE, work) =>
       WORK.run({ request: trace === NONE ? "" : trace, title: "a run" }, work),
-    resume(trace, name, work, id = "", step, { thrownIn } = {}) {
+    resume(trace, name, work, id = "", step, { key, thrownIn } = {}) {
       // The end of a generated id tells it apart.
-      const values = shortened(id.length > 30 ? id.slice(-6) : id);
-      const run = id ? `${name}/${values}` : name;
+      const values = shortened(key ?? (id.length > 30 ? id.slice(-6) : id));
+      const run = id
+        ? `${name}/${values}`
+        : key
+        ? `${name} of "${values}"`
+        : name;
       const names = step === undefined ? { name, title: run } : {
         name: `step "${step.split(" ")[0]}" of ${name}`,
         title: `step "${shortened(step)}" of ${run}`,

@@ -7,7 +7,7 @@ import { SIMULATION } from "../globals.ts";
 import { replaceAmbient } from "./ambient.ts";
 import { release } from "./database.ts";
 import { SimulationError } from "./error.ts";
-import { EventLoop } from "./event_loop.ts";
+import { EventLoop, expectRealTimers } from "./event_loop.ts";
 import { brief, type Line, textOf } from "./journal.ts";
 import { pictureOf } from "./picture.ts";
 import { fits, planOf } from "./plan.ts";
@@ -35,6 +35,7 @@ export async function search(options: AnyOptions): Promise<AppReport> {
   if (options.picture) mkdirSync(dirname(options.picture), { recursive: true });
   SIMULATION.isRunning = true;
   try {
+    await expectRealTimers();
     // It waits for the start of a PGlite, too.
     await options.database?.query("select");
     using loop = new EventLoop();
@@ -123,6 +124,9 @@ async function explain(stage: Stage, found: Outcome): Promise<Error> {
     found.fired,
   );
   const { least, healthy } = await shrink(stage, found);
+  // That run has passed before.
+  const hasLeak = seed > 0 && least.fired.length === 0 &&
+    (await tryPlan(stage, 0, [])).failure !== null;
   const { failure, journal: { lines, dropped } } = least;
   const cause = failure?.error;
   const { message = brief(cause) } = propertiesOf(cause);
@@ -135,7 +139,7 @@ async function explain(stage: Stage, found: Outcome): Promise<Error> {
   const text = [
     title,
     ...linesOf(storyOf(lines, usual, what, STORY)),
-    hash !== found.hash
+    hasLeak || hash !== found.hash
       ? "This run does not repeat: the application keeps state outside of setup() and env(), or has its own source of randomness."
       : `${
         seed === 0 ? "" : `Repeat it with { seed: ${seed}, seeds: 1 }. `

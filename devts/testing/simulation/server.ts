@@ -94,7 +94,8 @@ export class Server implements Probed {
       defaults: "1.0",
       logger: { debug() {}, info() {}, warn: log, error: log },
       storage: db ? postgres(db) : disk,
-      ...!db && ids.length > 1 && { voters: ids.slice(0, 3) },
+      ...!db && ids.length > 1 &&
+        { voters: ids.slice(0, ids.length > 2 ? 3 : 1) },
       ...own,
       id,
       transport: machine.transport,

@@ -31,7 +31,7 @@ Deno.test("a failure is shrunk to one fault, and tells only of the request that 
     const story = error.message.split("\n").filter((x) => / s [! ] /.test(x));
     assertEquals(story.filter((line) => line.includes(" ! ")).length, 1);
     assertMatch(error.message, /env\.add\('(a\d)'\)[^]*env\.add\('\1'\)/);
-    assert(story.length <= 12);
+    assert(story.length <= 12, error.message);
     assertStringIncludes(error.message, `{ seed: ${error.seed}, seeds: 1 }`);
     assertStringIncludes(String(error.cause), "wrong count");
   }
@@ -62,6 +62,12 @@ Deno.test("a failure says so if state outside of the simulation keeps it from re
   });
   assertStringIncludes(message, "does not repeat");
   assert(!message.includes("Repeat it"));
+});
+
+Deno.test("a failure says so if all runs share a fake", async () => {
+  const shared = new Counter();
+  const { message } = await failureOf({ ...COUNTING, env: () => shared });
+  assertStringIncludes(message, "keeps state outside of setup() and env()");
 });
 
 Deno.test("work that is late passes, and work that is too late fails", async () => {
@@ -275,6 +281,7 @@ Deno.test("wrong options are refused with their cause", async () => {
     [{ seds: 3 }, "seeds"],
     [{ check: undefined }, "`check` must be a function"],
     [{ env: new Counter() }, "`env` must be a function"],
+    [{ env: () => Promise.resolve() }, "not a promise"],
     [{ seeds: 0 }, "`seeds` must be a whole number from 1"],
     [{ servers: "3" }, "`servers` must be a whole number"],
     [{ timeLimit: NaN }, "`timeLimit` must be a number of ms"],

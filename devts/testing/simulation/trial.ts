@@ -240,12 +240,13 @@ class Trial implements Director, Run {
       const { open, skipped: now } = this.#clients;
       if (now > skipped) return this.#limit(now);
       const [first] = open;
-      const why = first ? `"${first.title}" has no answer` : "it has not ended";
-      this.fail(
-        new Error(
-          `${why} after 20 simulated minutes. Does it wait for real I/O? For long waits, use sim.skip()`,
-        ),
-      );
+      const what = first
+        ? `"${first.title}" has no answer`
+        : "it has not ended";
+      const advice = this.#phase === "setup"
+        ? "Start the node before you await one of its features"
+        : "A promise may never settle, or wait for real I/O. For long waits, use sim.skip()";
+      this.fail(new Error(`${what} after 20 simulated minutes. ${advice}`));
     });
   }
 

@@ -109,7 +109,7 @@ export interface SimulateAppOptions<App, Env, Result, Db> {
     server: SimulatedServer<Env, Db>,
   ) => Partial<Omit<NodeOptions, "id" | "transport" | "secret" | "identity">>;
   /**
-   * Number of servers. Without a `database`, the first three are the voters.
+   * Number of servers. Without a `database`, the first three are the voters, or the first of two.
    *
    * @default {3}
    */

@@ -318,7 +318,7 @@ export class CallChannel {
       : { ...call, id: withHandler(call.id, line) };
     const run = (): Reply | Promise<Reply> =>
       this.#context.runner.run(marked, args, now);
-    return this.#context.runner.traced(trace, call.method, run);
+    return this.#context.runner.traced(trace, call.key, call.method, run);
   }
 
   #replyLater(

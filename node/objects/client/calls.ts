@@ -488,7 +488,7 @@ export class Calls implements CallTarget {
     const { tracer, runner } = this.#context;
     if (!tracer?.resumesLocalCalls) return own.call(key, sent, method, list);
     const run = (): Reply | Promise<Reply> => own.call(key, sent, method, list);
-    return runner.traced(tracer.inject(), method, run);
+    return runner.traced(tracer.inject(), key, method, run);
   }
 
   /** Waits for the reply of an object of this node. */
@@ -546,7 +546,7 @@ export class Calls implements CallTarget {
         here.call(key, id, method, list);
       // Another request may trigger a retry, or release a held call.
       const reply = isLater || this.#context.tracer?.resumesLocalCalls
-        ? outsideRequest(() => runner.traced(call.trace, method, run))
+        ? outsideRequest(() => runner.traced(call.trace, key, method, run))
         : run();
       return this.#await(call, epoch, now, reply);
     }

@@ -35,9 +35,9 @@ export const CASES: readonly Case[] = [
     /commits a[^]*missing .* runs bills/,
   ],
   ["a race across an await", race, /env\.price[^]*env\.price[^]*: true/],
-  ["a retried request", retried, /topUp +\[(.*)\][^]*topUp +\[\1\]/],
+  ["a retried request", retried, /topUp .*\[(.*)\][^]*topUp .*\[\1\]/],
   ["a rollback", rollback, /with next\(\)[^]*Priced\.place[^]*with setup\(\)/],
-  ["two plain calls", twoCalls, /(Account\.book  [^]*){3}/],
+  ["two plain calls", twoCalls, /book of "a"[^]*book of "a"/],
 ];
 
 const log = (): void => {};

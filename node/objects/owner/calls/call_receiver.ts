@@ -161,7 +161,14 @@ export class CallReceiver {
     const apply = (): unknown => this.#code.apply(method, args);
     const { tracer } = internalsOf(scope).node;
     const value = tracer && trace
-      ? tracer.resume(trace, `${Class.name}.${name}`, apply)
+      ? tracer.resume(
+        trace,
+        `${Class.name}.${name}`,
+        apply,
+        undefined,
+        undefined,
+        { key: this.#callee.key },
+      )
       : apply();
     const hasPromised = isThenable(value);
     if (hasPromised) this.#promised(name, value);

@@ -53,6 +53,7 @@ export class CallRunner {
   /** Runs a call of a method within the trace of its caller. `trace` is unchecked. */
   traced(
     trace: unknown,
+    key: string,
     method: string,
     run: () => Reply | Promise<Reply>,
   ): Reply | Promise<Reply> {
@@ -62,6 +63,9 @@ export class CallRunner {
     }
     const own = method.replace(KEYED_METHOD, "").replace(READ_METHOD, "");
     const name = `${title}.${own}`;
-    return tracer.resume(trace, name, run, undefined, undefined, { thrownIn });
+    return tracer.resume(trace, name, run, undefined, undefined, {
+      key,
+      thrownIn,
+    });
   }
 }

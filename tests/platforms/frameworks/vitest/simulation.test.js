@@ -22,6 +22,13 @@ function simulate(hasKey, seeds) {
   });
 }
 
+test("fake timers are refused", async () => {
+  vi.useFakeTimers();
+  const end = await simulate(true, 1).catch((error) => error.message);
+  vi.useRealTimers();
+  expect(end).toMatch(/under fake timers/);
+});
+
 test("a simulation finds a double charge, and accepts one with a key", async () => {
   await expect(simulate(false, 100)).rejects.toThrow(/env.pay[^]*env.pay/);
   expect(await simulate(true, 3)).toMatchObject({ seeds: 3 });
