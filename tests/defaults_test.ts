@@ -56,6 +56,7 @@ const TABLE = {
   jitter: [0, 0.5],
   awaitCancelled: [false, true],
   includeOrphans: [true, false],
+  matchByKey: [false, true],
 } satisfies {
   [N in keyof OptionDefaults]: [OptionDefaults[N], OptionDefaults[N]];
 };
@@ -482,6 +483,29 @@ const PROBES: Probes = {
     );
     assert(count === 1 || count === 3);
     return count === 3;
+  },
+
+  async matchByKey(defaults, options) {
+    class NoUser extends Error {}
+    class NoInvoice extends Error {}
+    define.errors({ NotFound: NoInvoice });
+    const errors = define.errors({ NotFound: NoUser }, options);
+    const users = define.objects(
+      "users",
+      class User extends DefinedObject {
+        read(): void {
+          throw new NoUser();
+        }
+      },
+    );
+    await using node = newNode(defaults);
+    const app = mount(node, { errors, users });
+    await node.start();
+    const error: unknown = await assertRejects(
+      () => app.users.get("ada").read(),
+      NoUser,
+    );
+    return error instanceof NoInvoice;
   },
 };
 

@@ -51,6 +51,8 @@ export interface Parts<Handle = unknown> {
   };
   /** The classes, if this is a definition of errors. */
   readonly errors?: ErrorClasses;
+  /** The option of those classes. */
+  readonly matchByKey?: boolean | undefined;
   /** The verbs that take the definition itself, with data and options. */
   readonly data?: readonly Verb[];
   /** The verbs that take `at(key)`. */
@@ -92,9 +94,17 @@ export function isDefinition(value: unknown): value is Definition {
 
 /** Returns true if a value is a definition of another copy of devts. */
 export function isForeignDefinition(value: unknown): boolean {
-  return Object.getOwnPropertySymbols(propertiesOf(value)).some((key) =>
-    key !== PARTS && key.description === PARTS.description
-  );
+  const fields = propertiesOf(value);
+  try {
+    return Object.getOwnPropertySymbols(fields).some((key) =>
+      key !== PARTS && key.description === PARTS.description &&
+      typeof fields.name === "string" &&
+      typeof propertiesOf(fields[key]).use === "function"
+    );
+  } catch {
+    // A proxy has thrown, such as a client that is not configured yet.
+    return false;
+  }
 }
 
 /** Returns the implementation of a definition. */

@@ -1,5 +1,6 @@
 /** `define.errors`: error classes that `instanceof` recognizes after a call, a job or a step. */
 import {
+  checkOptionNames,
   declareErrorClass,
   isKnownName,
   isRestoredAs,
@@ -7,6 +8,7 @@ import {
   propertiesOf,
   quoted,
 } from "@devts/node/internal";
+import { checkChoice } from "../work/attempts/checks.ts";
 import { definitionOf } from "./definition.ts";
 import type { Definition } from "./types.ts";
 
@@ -43,9 +45,6 @@ export interface DefineErrors {
    * Declares error classes, as in `define.errors({ SoldOut })`. When this definition is mounted, their errors arrive
    * as these classes from defined objects, jobs, steps and runs. The keys are stored with errors, so keep them.
    *
-   * Bundlers and hot reloading make further copies of a class. So while a class is not mounted itself, `instanceof`
-   * also accepts the errors that arrive under its key.
-   *
    * @example
    * ```ts ignore
    * class SoldOut extends Error {}
@@ -54,13 +53,22 @@ export interface DefineErrors {
    */
   errors<Classes extends Declarable<Classes>>(
     classes: Classes,
+    options?: {
+      /**
+       * If true, the errors that arrive are also instances of each class that is declared with the same key and is not
+       * mounted, such as the copies that bundlers and hot reloading make.
+       *
+       * @default {false, or true if the node has `defaults: "1.0"`}
+       */
+      readonly matchByKey?: boolean;
+    },
   ): Definition<Classes, unknown>;
 }
 
 /** The number of open nodes that have mounted a class, by its prototype. */
 const mounts = new WeakMap<object, number>();
 
-export const defineErrors: DefineErrors["errors"] = (classes) => {
+export const defineErrors: DefineErrors["errors"] = (classes, options) => {
   const entries = Array.isArray(classes) || typeof classes !== "object"
     ? []
     : Object.entries(propertiesOf(classes));
@@ -69,6 +77,12 @@ export const defineErrors: DefineErrors["errors"] = (classes) => {
       "Cannot define errors: pass an object with classes, as in define.errors({ SoldOut })",
     );
   }
+  checkOptionNames("Cannot define errors", options, { matchByKey: true });
+  const matchByKey = options?.matchByKey;
+  checkChoice("Cannot define errors: matchByKey", matchByKey ?? false, [
+    true,
+    false,
+  ]);
   const errors = new Map(
     entries.map(([name, Class]) => [name, prototypeOf(name, Class)]),
   );
@@ -79,6 +93,7 @@ export const defineErrors: DefineErrors["errors"] = (classes) => {
   return definitionOf({
     name: "errors",
     errors,
+    matchByKey,
     use({ closed }) {
       count(1);
       closed?.then(() => count(-1));
@@ -88,8 +103,9 @@ export const defineErrors: DefineErrors["errors"] = (classes) => {
 };
 
 /**
- * Lets `instanceof` accept the errors of the mounted copy of a class. A class that is mounted itself is no such copy:
- * two nodes may have different classes with one key. A class that is frozen, or has its own rule, stays as it is.
+ * Lets `instanceof` accept the errors of the mounted copy of a class, if that has `matchByKey`. A class that is mounted
+ * itself is no such copy: two nodes may have different classes with one key. A class that is frozen, or has its own
+ * rule, stays as it is.
  */
 function acceptCopies(Class: Properties): void {
   const inherited = Class[Symbol.hasInstance];

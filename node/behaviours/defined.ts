@@ -18,15 +18,22 @@ interface Feature {
   readonly logger: Logger;
 }
 
+interface Declared {
+  readonly classes: ErrorClasses;
+  /** Returns the option `matchByKey` of the class with a name. */
+  readonly matchesByKey: (name: string) => boolean;
+}
+
 /** Each feature has a logger of its own, and many of its parts get nothing else of its scope. */
-const features = new WeakMap<Logger, ErrorClasses>();
+const features = new WeakMap<Logger, Declared>();
 
 /** Marks the feature of a scope. The features inside it stay unmarked. */
 export function markDefined(
   { logger }: Feature,
-  errors: ErrorClasses = new Map(),
+  classes: ErrorClasses,
+  matchesByKey: Declared["matchesByKey"],
 ): void {
-  features.set(logger, errors);
+  features.set(logger, { classes, matchesByKey });
 }
 
 /** Returns true if a logger is that of a marked feature. */
@@ -36,12 +43,12 @@ export function isDefined(logger: Logger): boolean {
 
 /** Gives the copy of an error and its causes their declared classes, if a feature is marked. Other errors stay as they are. */
 export function withClass<E>(feature: Feature, error: E): E {
-  const classes = features.get(feature.logger);
-  if (!classes || !(error instanceof Error)) return error;
+  const declared = features.get(feature.logger);
+  if (!declared || !(error instanceof Error)) return error;
   const name = classNameOf(error);
   if (name === undefined) return error;
-  const prototype = classes.get(name);
-  if (prototype) restoreClass(error, prototype);
+  const prototype = declared.classes.get(name);
+  if (prototype) restoreClass(error, prototype, declared.matchesByKey);
   else if (name !== "" && !isKnownName(name)) {
     warnOnce(
       feature,

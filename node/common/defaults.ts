@@ -34,6 +34,8 @@ export interface OptionDefaults {
   readonly awaitCancelled: boolean;
   /** An option of a queue's `retryAll`. */
   readonly includeOrphans: boolean;
+  /** An option of `define.errors`. */
+  readonly matchByKey: boolean;
 }
 
 const ORIGINAL: OptionDefaults = {
@@ -50,6 +52,7 @@ const ORIGINAL: OptionDefaults = {
   jitter: 0,
   awaitCancelled: false,
   includeOrphans: true,
+  matchByKey: false,
 };
 
 const V1_0: OptionDefaults = {
@@ -66,6 +69,7 @@ const V1_0: OptionDefaults = {
   jitter: 0.5,
   awaitCancelled: true,
   includeOrphans: false,
+  matchByKey: true,
 };
 
 /**

@@ -75,11 +75,19 @@ export function declareErrorClass(name: string, prototype: Error): void {
   declaredNames.add(name);
 }
 
-/** Gives the copy of an error a declared class, and marks it with the names of that class and its declared base classes. */
-export function restoreClass(error: Error, prototype: object): void {
+/**
+ * Gives the copy of an error a declared class. It marks the error with those names of that class and its declared base
+ * classes that `matchesByKey` accepts.
+ */
+export function restoreClass(
+  error: Error,
+  prototype: object,
+  matchesByKey: (name: string) => boolean,
+): void {
   Object.setPrototypeOf(error, prototype);
   for (const one of prototypesOf(error)) {
-    if (declared.has(one)) withBrand(error, `declared ${declared.get(one)}`);
+    const name = declared.get(one);
+    if (name && matchesByKey(name)) withBrand(error, `declared ${name}`);
   }
 }
 

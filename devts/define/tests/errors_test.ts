@@ -165,7 +165,7 @@ function load() {
       }
     },
   );
-  const errors = define.errors({ Refused, Full, Late });
+  const errors = define.errors({ Refused, Full, Late }, { matchByKey: true });
   return { Refused, Full, Late, Fuller, rooms, errors };
 }
 
@@ -214,6 +214,13 @@ Deno.test("define.errors() accepts a frozen class, and keeps a class's own rule 
 });
 
 Deno.test("define.errors() refuses what it could not recognize", () => {
+  for (const options of ['{"matchByKey":"yes"}', '{"matchByName":true}']) {
+    assertThrows(
+      () => define.errors({ SoldOut }, JSON.parse(options)),
+      TypeError,
+      "matchBy",
+    );
+  }
   assertThrows(() => define.errors([SoldOut]), TypeError, "pass an object");
   assertThrows(
     () => define.errors({ TimeoutError: SoldOut }),

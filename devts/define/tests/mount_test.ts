@@ -169,3 +169,20 @@ testDefined(
     );
   },
 );
+
+testDefined(
+  "mount() takes neither another symbol named parts nor a failing proxy for a definition",
+  ({ newNode, warnings }) => {
+    const template = { name: "welcome", [Symbol("parts")]: ["Hello"] };
+    assertThrows(
+      () => mount(newNode(), { template }),
+      TypeError,
+      "with definitions",
+    );
+    const lazy = new Proxy({}, { ownKeys: () => fail("not configured") });
+    assertEquals(Object.keys(mount(newNode(), { mails, clients: { lazy } })), [
+      "mails",
+    ]);
+    assertEquals(warnings, []);
+  },
+);
