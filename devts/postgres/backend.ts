@@ -1,5 +1,4 @@
 /** PostgreSQL as the storage that all nodes share. */
-import { networkInterfaces } from "node:os";
 import {
   type BackendContext,
   type DatabaseBackend,
@@ -11,7 +10,6 @@ import {
   PREFIX,
   type SharedLease,
   type StoredFeatures,
-  warnOnce,
 } from "@devts/node/internal";
 import type { TableRegister } from "@devts/node/objects/internal";
 import { StorageError } from "@devts/node/storage";
@@ -23,6 +21,7 @@ import { PostgresEffects } from "./once/effects.ts";
 import { featureOf } from "./feature_names.ts";
 import { PostgresOutbox } from "./outbox.ts";
 import { PEEKED, postgresLabels } from "./labels.ts";
+import { MachineIps } from "./machine_ips.ts";
 import { Partitions } from "./partitions.ts";
 import { PostgresRelay, type RelayOptions } from "./relay/mod.ts";
 import { postgresReplica } from "./replica.ts";
@@ -46,8 +45,6 @@ import { postgresFeatures } from "./stored_features.ts";
 
 /** Number of changes of the registers of a feature that can commit at the same time. */
 const LANES = 16;
-
-const LOOPBACK: readonly string[] = ["127.0.0.1"];
 
 const REGISTER = tuple(nullable(bytes), integer);
 const BEATS = tuple(
@@ -83,9 +80,8 @@ export class PostgresBackend implements DatabaseBackend {
   readonly #admission: Admission | undefined;
   readonly #forSnapshots: SnapshotContext;
   readonly #heartbeats = {};
+  readonly #ips: MachineIps;
   #hasRow = false;
-  /** The addresses of this machine, as last read. */
-  #ips: readonly string[] = LOOPBACK;
 
   constructor(
     driver: Driver,
@@ -109,6 +105,7 @@ export class PostgresBackend implements DatabaseBackend {
     );
     this.relay = new PostgresRelay(this.#database, context, relay);
     this.#context = context;
+    this.#ips = new MachineIps(context);
     this.#forSnapshots = {
       clock: context.clock,
       cluster: context.cluster,
@@ -239,8 +236,7 @@ export class PostgresBackend implements DatabaseBackend {
   }
 
   ips(): readonly string[] {
-    // They can change, as with DHCP or a VPN.
-    return this.#ips = this.#findIps();
+    return this.#ips.get();
   }
 
   registers(name: string): ReturnType<DatabaseBackend["registers"]> {
@@ -302,27 +298,6 @@ export class PostgresBackend implements DatabaseBackend {
 
   #featureOf(name: string): string {
     return featureOf(this.#context.cluster, name);
-  }
-
-  #findIps(): readonly string[] {
-    try {
-      const ips = Object.values(networkInterfaces()).flatMap((list) =>
-        list ?? []
-      )
-        .filter(({ address, internal }) =>
-          !internal && !/^(?:fe[89ab]|169\.254\.|127\.|::1$)/i.test(address)
-        )
-        .map(({ address }) => address)
-        .sort((a, b) => Number(a.includes(":")) - Number(b.includes(":")));
-      return ips.length > 0 ? ips : LOOPBACK;
-    } catch (error) {
-      warnOnce(
-        this.#context,
-        "ips",
-        `cannot find the addresses of this machine: ${error}. Pass \`advertise\`, or servers on other hosts cannot dial this one`,
-      );
-      return this.#ips;
-    }
   }
 }
 
