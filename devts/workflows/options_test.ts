@@ -20,3 +20,19 @@ Deno.test("workflows never call getHeapStatistics() in Bun, where it walks the h
   assertEquals(await outputIn("deno"), "true true");
   assertEquals(await outputIn("bun"), "true false");
 });
+
+Deno.test("Bun with 512 MiB gives histories 24 MiB, and has spare heap up to half of its memory", async () => {
+  const program = `
+    const MIB = 2 ** 20;
+    process.versions.bun = "1.5.0";
+    process.constrainedMemory = () => 512 * MIB;
+    const { hasSpareHeap, LIMITS } = await import("./options.ts");
+    const spareAt = (rss) => (process.memoryUsage.rss = () => rss * MIB, hasSpareHeap());
+    console.log(LIMITS.maxMemory / MIB, spareAt(250), spareAt(260));`;
+  const { stdout } = await new Deno.Command(Deno.execPath(), {
+    args: ["eval", program],
+    cwd: new URL(".", import.meta.url),
+    stderr: "inherit",
+  }).output();
+  assertEquals(new TextDecoder().decode(stdout).trim(), "24 true false");
+});
