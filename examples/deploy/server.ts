@@ -64,18 +64,28 @@ createServer(async ({ url }, response) => {
   response.writeHead(answer.status).end(await answer.text());
 }).listen(9090);
 
-exitOnSignal(node, { timeout: 8_000 }); // Docker waits for 10 s
-await node.start(DATABASE_URL ? {} : { join: required("JOIN") });
-
 async function sell(concert: string): Promise<string> {
   const seat = await app.concerts.get(concert).buy();
   return seat === null ? "sold out\n" : `seat ${seat}\n`;
 }
 
-createServer((request, response) => {
-  if (request.method !== "POST") return void response.writeHead(405).end();
+const shop = createServer((request, response) => {
+  const answer = (status: number, text = ""): void => {
+    // During a shutdown, the client must send its next request elsewhere.
+    if (!shop.listening) response.setHeader("connection", "close");
+    response.writeHead(status).end(text);
+  };
+  if (request.method !== "POST") return answer(405);
   sell(request.url?.slice(1) || "tonight").then(
-    (text) => response.end(text),
-    () => response.writeHead(503).end("try again\n"),
+    (text) => answer(200, text),
+    () => answer(503, "try again\n"),
   );
-}).listen(8000, () => console.log("open on port 8000"));
+});
+
+exitOnSignal(node, {
+  timeout: 8_000, // Docker waits for 10 s
+  // Without this option, the server of the probes would stop too.
+  stopServers: () => new Promise((resolve) => shop.close(resolve)),
+});
+await node.start(DATABASE_URL ? {} : { join: required("JOIN") });
+shop.listen(8000, () => console.log("open on port 8000"));
