@@ -41,9 +41,11 @@ import { EpochCheck, MAX_INCARNATION } from "./common/epoch_check.ts";
 import { NodeMap } from "./common/node_map.ts";
 import {
   completed,
+  dialable,
   MAX_RECORD,
   readPeer,
   sameContent,
+  withReport,
   writePeer,
 } from "./common/peer_codec.ts";
 import { backoff, noop } from "./common/timers.ts";
@@ -178,6 +180,8 @@ interface MemberEntry {
   heardAt: number;
   /** True once it was heard under this epoch. This node may then report it to others. */
   hasAnnounced: boolean;
+  /** True if its addresses are those of an earlier incarnation. They may be wrong, so they are not reported. */
+  hasOldAddresses: boolean;
   /** True after its link has ended, until it opens again. */
   isLinkDown: boolean;
   /** Cancels the timer that waits for it to link again. */
@@ -385,7 +389,10 @@ class Heartbeat implements FilteringMembership, WithCounters {
   #applyReport(from: NodeId, peer: Peer): void {
     if (!this.#entries.has(from)) this.counters.stranger++;
     else if (this.#context.believes?.(from) === false) this.counters.stranger++;
-    else this.#apply(peer, { by: "other", id: from });
+    else {this.#apply(dialable(peer, from, this.#context), {
+        by: "other",
+        id: from,
+      });}
   }
 
   /** Applies a record after checking it. Returns true if that added a member. */
@@ -453,18 +460,22 @@ class Heartbeat implements FilteringMembership, WithCounters {
   }
 
   #replace(entry: MemberEntry, announced: Peer, source: Source): void {
-    let peer = source.by === "itself"
-      ? completed(announced, entry.peer, this.#context)
-      : announced;
-    if (peer.incarnation === entry.peer.incarnation) {
+    let peer = source.by === "link"
+      ? announced
+      : completed(announced, entry.peer, this.#context);
+    let isKept = peer !== announced;
+    const isLater = peer.incarnation > entry.peer.incarnation;
+    if (!isLater) {
       // With equal incarnations, only the node itself corrects a report about it, and
-      // its link corrects its messages. A report can only complete a record.
+      // its link corrects its messages. A report only supplies what it cannot announce.
       if (source.by === "itself" && entry.hasAnnounced) return;
       if (source.by === "other") {
         if (entry.isLinked) return;
-        peer = completed(entry.peer, peer, this.#context);
+        peer = withReport(entry.peer, announced, this.#context);
+        isKept = peer === entry.peer;
       }
     }
+    entry.hasOldAddresses = isKept && (isLater || entry.hasOldAddresses);
     if (source.by !== "other") entry.hasAnnounced = true;
     const changed = !sameContent(entry.peer, peer);
     entry.peer = peer;
@@ -494,6 +505,7 @@ class Heartbeat implements FilteringMembership, WithCounters {
       heard: isDirect,
       heardAt: this.#context.clock.now(),
       hasAnnounced: isDirect,
+      hasOldAddresses: false,
       isLinkDown: false,
       isLinked: false,
       cancel: noop,
@@ -645,8 +657,10 @@ class Heartbeat implements FilteringMembership, WithCounters {
   /** Returns this node, and the members that it has heard itself. */
   *#heardPeers(): Generator<Peer> {
     yield this.#context.self;
-    for (const { peer, hasAnnounced, heard } of this.#entries.values()) {
-      if (hasAnnounced || heard) yield peer;
+    for (const entry of this.#entries.values()) {
+      const { peer, hasAnnounced, heard, hasOldAddresses } = entry;
+      if (!hasAnnounced && !heard) continue;
+      yield hasOldAddresses ? { ...peer, addresses: [] } : peer;
     }
   }
 

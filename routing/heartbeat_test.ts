@@ -33,6 +33,8 @@ class Bench {
       random: () => 0.5,
       send: (to, message) => this.sent.push({ to, message }) > 0,
       mayTell: () => true,
+      mayDial: (from, address) =>
+        from === "local" || !address.includes("127.0.0.1"),
       refute: (accused) => this.refuted.push(accused),
       changed: (event) => this.events.push(labelOf(event)),
     });
@@ -594,4 +596,21 @@ Deno.test("heartbeat() gives a node without addresses half a second to link agai
   assertEquals(bench.take(), []);
   bench.clock.tick(1);
   assertEquals(bench.take(), ["leave a failed"]);
+});
+
+Deno.test("heartbeat() takes a loopback address only from a reporter on its machine", () => {
+  const bench = new Bench();
+  const at = (id: NodeId, ...addresses: string[]): Peer => ({
+    ...peer(id),
+    addresses,
+  });
+  const known = (): unknown[] =>
+    ["m", "n"].map((id) => bench.membership.members.get(id)?.addresses);
+  const address = "tcp://127.0.0.1:1111";
+  bench.up("local", "remote");
+  bench.news("m", at("m"));
+  bench.news("remote", at("m", address), at("n", address));
+  assertEquals(known(), [[], []]);
+  bench.news("local", at("m", address), at("n", address));
+  assertEquals(known(), [[address], [address]]);
 });

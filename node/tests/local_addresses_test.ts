@@ -34,7 +34,9 @@ for (const membership of [swim, heartbeat]) {
         const others = ids.filter((other) => other !== id);
         assertEquals(
           others.map((other) => members.get(other)?.addresses),
-          others.map((other) => [`memory://${other}`]),
+          nodes.filter((other) => other.id !== id).map((other) =>
+            other.addresses
+          ),
           `the members of "${id}"`,
         );
       }
@@ -45,6 +47,14 @@ for (const membership of [swim, heartbeat]) {
 
     for (const node of nodes) node.update({ version: 2 });
     await pass(world.clock, 10_000);
+    assertAllKnown();
+
+    // Reports replace the addresses of an earlier incarnation.
+    for (const node of nodes) {
+      await passFor(world.clock, node.listen(`memory://${node.id}2`));
+      assertEquals(node.addresses.length, 2);
+    }
+    await pass(world.clock, 600_000);
     assertAllKnown();
   });
 }

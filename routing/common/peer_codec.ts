@@ -102,6 +102,41 @@ export function completed(
   return addresses.length > 0 ? { ...own, addresses } : own;
 }
 
+/** Returns true if a member cannot announce any of its known addresses to this node, so that it relies on reports. */
+export function needsReport(
+  { id, addresses }: Peer,
+  context: Pick<MembershipContext, "mayDial">,
+): boolean {
+  return addresses.every((address) => context.mayDial?.(id, address) === false);
+}
+
+/**
+ * Returns the known record of a member, with the addresses of a report if it needs one. The latest report wins: the
+ * known addresses may be those of an earlier incarnation.
+ */
+export function withReport(
+  known: Peer,
+  report: Peer,
+  context: Pick<MembershipContext, "mayDial">,
+): Peer {
+  if (!needsReport(known, context)) return known;
+  const peer = completed({ ...known, addresses: [] }, report, context);
+  return peer.addresses.length > 0 ? peer : known;
+}
+
+/** Removes the reported addresses that this node may not dial, such as a loopback address of another machine. */
+export function dialable(
+  peer: Peer,
+  reporter: NodeId,
+  context: Pick<MembershipContext, "mayDial">,
+): Peer {
+  const addresses = peer.addresses
+    .filter((address) => context.mayDial?.(reporter, address) ?? true);
+  return addresses.length < peer.addresses.length
+    ? { ...peer, addresses }
+    : peer;
+}
+
 /** Returns true if two records differ at most in their incarnation. */
 export function sameContent(a: Peer, b: Peer): boolean {
   return sameItems(a.addresses, b.addresses) &&

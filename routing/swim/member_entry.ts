@@ -75,6 +75,8 @@ export class MemberEntry {
   #dialBudget: DialBudget | null = null;
   /** Cancels the timer that waits for it to link again. */
   cancel: () => void = noop;
+  /** True if its addresses are those of an earlier incarnation. They may be wrong, so they are not reported. */
+  hasOldAddresses = false;
   #encoded: EncodedUpdate | null = null;
 
   constructor(peer: Peer, serial: number) {
@@ -99,7 +101,9 @@ export class MemberEntry {
 
   /** The update that it is alive. */
   get encoded(): EncodedUpdate {
-    this.#encoded ??= encodedAlive(this.peer);
+    this.#encoded ??= encodedAlive(
+      this.hasOldAddresses ? { ...this.peer, addresses: [] } : this.peer,
+    );
     return this.#encoded;
   }
 

@@ -14,7 +14,13 @@
 
 import { EpochCheck, MAX_INCARNATION } from "../common/epoch_check.ts";
 import { NodeMap } from "../common/node_map.ts";
-import { completed, sameContent } from "../common/peer_codec.ts";
+import {
+  completed,
+  dialable,
+  needsReport,
+  sameContent,
+  withReport,
+} from "../common/peer_codec.ts";
 import {
   type CandidateCounters,
   Candidates,
@@ -173,7 +179,7 @@ export class MemberStates implements ProbesOwner, CandidatesOwner {
     if (incarnation !== known) return incarnation > known;
     if (from === id) return !entry.isFirsthand;
     return !entry.hasAnnounced ||
-      (entry.link !== "up" && entry.peer.addresses.length === 0);
+      (entry.link !== "up" && needsReport(entry.peer, this.#context));
   }
 
   /** Applies the updates of a message. With `isQuiet`, new members are not gossiped. */
@@ -359,17 +365,9 @@ export class MemberStates implements ProbesOwner, CandidatesOwner {
     } else this.#applyDead(update, from);
   }
 
-  /**
-   * Removes the addresses that this node may not dial, such as a loopback address of
-   * another machine.
-   */
   #dialable(update: AliveUpdate, from: NodeId): AliveUpdate {
-    const { peer } = update;
-    const isDialable = (address: string): boolean =>
-      this.#context.mayDial?.(from, address) ?? true;
-    if (peer.addresses.every(isDialable)) return update;
-    const addresses = peer.addresses.filter(isDialable);
-    return { ...update, peer: { ...peer, addresses } };
+    const peer = dialable(update.peer, from, this.#context);
+    return peer === update.peer ? update : { ...update, peer };
   }
 
   #isPlausible(incarnation: number): boolean {
@@ -414,11 +412,15 @@ export class MemberStates implements ProbesOwner, CandidatesOwner {
       this.#applyNewer(entry, peer, source);
     } else if (peer.incarnation === entry.peer.incarnation) {
       // The record that a node announces itself replaces any other. A reported record
-      // only replaces a shorter one, or completes the announced one.
-      const next = source === "other" && entry.hasAnnounced
-        ? completed(entry.peer, peer, this.#context)
+      // only replaces a shorter one, or supplies what the node cannot announce.
+      const isCompleting = source === "other" && entry.hasAnnounced;
+      const next = isCompleting
+        ? withReport(entry.peer, peer, this.#context)
         : peer;
-      const isBetter = source === "other"
+      const isBetter = isCompleting
+        ? next !== entry.peer &&
+          (entry.hasOldAddresses || !sameContent(next, entry.peer))
+        : source === "other"
         ? next.addresses.length > entry.peer.addresses.length
         : source === "link" || !entry.isFirsthand;
       if (isBetter) this.#replace(entry, next, source);
@@ -467,13 +469,16 @@ export class MemberStates implements ProbesOwner, CandidatesOwner {
   #replace(entry: MemberEntry, announced: Peer, source: Source): void {
     // Only the member itself changes its addresses. Another address is a reason to
     // probe it.
-    const { addresses } = completed(entry.peer, announced, this.#context);
+    const { addresses } = withReport(entry.peer, announced, this.#context);
     const isMoved = source === "other" && entry.hasAnnounced &&
       addresses.join() !== announced.addresses.join();
     let peer = isMoved ? { ...announced, addresses } : announced;
     if (source === "itself") peer = completed(peer, entry.peer, this.#context);
     const isLater = peer.incarnation > entry.peer.incarnation;
     const isChanged = !sameContent(entry.peer, peer);
+    const isKept = announced.addresses.length === 0 &&
+      peer.addresses.length > 0 && needsReport(peer, this.#context);
+    entry.hasOldAddresses = isKept && (isLater || entry.hasOldAddresses);
     this.#memberList.replace(entry, peer);
     entry.isFirsthand = source !== "other";
     entry.hasAnnounced ||= entry.isFirsthand;
