@@ -1,12 +1,12 @@
 import { assert, assertEquals } from "@std/assert";
 import { createSecret, encodeSecret } from "@devts/protocol/secret";
-import { eventually } from "../../node/tests/_support.ts";
-import { freePort } from "../../tools/_ports.ts";
-import { TEST_CONFIG } from "../../tools/members.ts";
-import { start } from "./_process.ts";
+import { eventually } from "../node/tests/_support.ts";
+import { freePort } from "../tools/_ports.ts";
+import { TEST_CONFIG } from "../tools/members.ts";
+import { start } from "../examples/tests/_process.ts";
 
 const SOURCE = await Deno.readTextFile(
-  new URL("../deploy/server.ts", import.meta.url),
+  new URL("../examples/deploy/server.ts", import.meta.url),
 );
 const hostname = "127.0.0.1";
 
