@@ -122,6 +122,12 @@ export const ALLOWED: readonly Allowed[] = [
     "The test clock and `simulateApp` exist to replace the timers.",
   ],
   [
+    "devts/testing/simulation/event_loop.ts",
+    "patch",
+    1,
+    "A test runner would report the rejections of simulated processes that have died.",
+  ],
+  [
     "devts/testing/simulation/env.ts",
     "patch",
     1,

@@ -42,7 +42,6 @@ Deno.test("a transfer with two plain calls loses money", async () => {
     () => simulate(transfer, 100),
     SimulationError,
   );
-  if (Deno.env.get("STORY")) console.log(error.message);
   assertMatch(error.message, /have 700 of 900[^]*runs Account.book[^]* ! /);
 });
 

@@ -23,15 +23,19 @@ const COUNTING: Options<Counter> = {
   check: (_, { env }) => assertEquals(env.count, 3, "wrong count"),
 };
 
-Deno.test("a failure is shrunk to one fault, and tells only of the request that went wrong", async () => {
+Deno.test("a failure is shrunk to one fault, and tells only of the requests that went wrong", async () => {
   const seen = new Set<number>();
   for (let seed = 1; seen.size < 5; seed = Math.max(...seen) + 1) {
     const error = await failureOf({ ...COUNTING, seed });
     seen.add(error.seed);
     const story = error.message.split("\n").filter((x) => / s [! ] /.test(x));
     assertEquals(story.filter((line) => line.includes(" ! ")).length, 1);
-    assertMatch(error.message, /env\.add\('(a\d)'\)[^]*env\.add\('\1'\)/);
-    assert(story.length <= 12, error.message);
+    const told = new Set(story.join().match(/a\d/g));
+    const doubled = [...told].filter((id) =>
+      story.filter((line) => line.includes(`env.add('${id}')`)).length > 1
+    );
+    assert(told.size > 0 && story.length <= 16, error.message);
+    assertEquals(doubled, [...told], error.message);
     assertStringIncludes(error.message, `{ seed: ${error.seed}, seeds: 1 }`);
     assertStringIncludes(String(error.cause), "wrong count");
   }

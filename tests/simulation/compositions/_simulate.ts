@@ -3,6 +3,7 @@
  * compensated has booked none.
  */
 import type { Node } from "@devts/devts";
+import { unfreeze } from "@devts/devts/backup";
 import { type App, mount } from "@devts/devts/define";
 import {
   type AppReport,
@@ -13,10 +14,11 @@ import {
 import { ChildRestartError } from "@devts/devts/workflows";
 import { propertiesOf } from "@devts/node/internal";
 import type { PGlite } from "@electric-sql/pglite";
-import { MemoryFile } from "../../../devts/backup/_memory_file.ts";
-import { backupWith } from "../../../devts/backup/backup.ts";
-import { unfreeze } from "../../../devts/backup/freeze.ts";
-import { restoreWith } from "../../../devts/backup/restore.ts";
+import {
+  backupWith,
+  MemoryFile,
+  restoreWith,
+} from "../../../devts/backup/_in_memory.ts";
 import { featuresOf, type Retention } from "./features.ts";
 import {
   hasTimeout,
