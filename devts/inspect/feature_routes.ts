@@ -154,12 +154,13 @@ export function changeOf(
       guarded: "retry runs",
       attempted: "retry the run",
       async run() {
-        if (get("check") === "true") await checkRetry(source, workflow, id);
+        const lacksConsent = get("check") === "true";
+        if (lacksConsent) await checkRetry(source, workflow, id);
         await retry(
           "workflows retry",
           [workflow, id],
           "There is no such failed or blocked run.",
-          () => workflows.ask("retry", { workflow, id }, TIMEOUT),
+          () => workflows.ask("retry", { workflow, id, lacksConsent }, TIMEOUT),
         );
         return {};
       },

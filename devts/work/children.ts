@@ -18,6 +18,7 @@
 import { quoted } from "@devts/node/internal";
 import {
   type CallAnswer,
+  type ChildPast,
   partsOf,
   type ReplyTo,
 } from "@devts/node/objects/internal";
@@ -51,14 +52,11 @@ export type ChildRequest<Start> =
     readonly replyTo: ReplyTo;
   }
   & (
-    | {
+    | ChildPast & {
       readonly op: "start";
       readonly start: Start;
       /** `true` if a verdict will follow a failure. A parent on 0.6.0 sends none. */
       readonly hasVerdict?: true;
-      readonly round?: string | undefined;
-      /** The id of the step before any restart of its run, or of an ancestor. Without one, it is missing. */
-      readonly line?: string | undefined;
     }
     | {
       readonly op: "ask" | "cancel" | Verdict;

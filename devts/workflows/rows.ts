@@ -129,6 +129,8 @@ export interface Head extends Origin {
   readonly hasFailedChild?: true | undefined;
   /** `true` if its children are cancelled, and a failed job must still learn of its expiry. */
   readonly hasFailedJob?: true | undefined;
+  /** `true` if the retry of its last failure lets no child run start afresh. */
+  readonly forbidsRestarts?: true | undefined;
   /** Time at which it asks its children for their answers. Without it, it has none. */
   readonly askAt?: number | undefined;
 }

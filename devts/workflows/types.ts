@@ -625,7 +625,7 @@ export interface Workflow<I, R, M = unknown> extends AsyncDisposable {
    * @param options `restart` allows a child run that was cancelled, was removed or has expired to repeat all its work.
    * It defaults to false if the node has `defaults: "1.0"`, and otherwise to true. A number is ignored, as `map` passes one.
    * @returns Resolves to false if there is no such run. Rejects with a `ChildRestartError`, and changes nothing, if a
-   * child would restart although `restart` is false.
+   * child would restart although `restart` is false. If a child goes just after that check, its step fails.
    */
   retry(
     id: string,

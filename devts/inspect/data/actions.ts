@@ -40,15 +40,7 @@ const PERFORM: Readonly<Record<ActionName, Perform>> = {
   "jobs resume": (source, queue) => setPaused(source, queue, false),
   "topics retry": changeLetters("retry", "Retried"),
   "topics discard": changeLetters("discard", "Discarded"),
-  async "workflows retry"({ inspector }, workflow, id) {
-    const retried = await inspector.workflows.ask(
-      "retry",
-      { workflow, id },
-      TIMEOUT,
-    );
-    return retried !== null &&
-      `The run was retried${retried.note && `: ${retried.note}`}.`;
-  },
+  "workflows retry": retryRun(false),
   "workflows cancel": async ({ inspector }, workflow, id) =>
     await inspector.workflows.ask("cancel", { workflow, id }, TIMEOUT) &&
     "The run was cancelled.",
@@ -99,7 +91,8 @@ export async function act(
     if (typeof value === "string" && (value !== "" || isOptional)) return value;
     throw new TypeError(`the ${name} is missing`);
   });
-  if (action === "workflows retry" && isForced !== true) {
+  const lacksConsent = action === "workflows retry" && isForced !== true;
+  if (lacksConsent) {
     const [workflow = "", id = ""] = args;
     await checkRetry(source, workflow, id);
   }
@@ -109,7 +102,7 @@ export async function act(
     who,
     action,
     names,
-    () => PERFORM[action](source, ...args),
+    () => (lacksConsent ? retryRun(true) : PERFORM[action])(source, ...args),
   );
   if (result) return result;
   throw new Refusal(
@@ -179,6 +172,15 @@ async function setPaused(
   return isPaused
     ? "The queue is paused: running jobs finish, and no others start."
     : "The queue continues.";
+}
+
+function retryRun(lacksConsent: boolean): Perform {
+  return async ({ inspector }, workflow, id) => {
+    const request = { workflow, id, lacksConsent };
+    const retried = await inspector.workflows.ask("retry", request, TIMEOUT);
+    return retried !== null &&
+      `The run was retried${retried.note && `: ${retried.note}`}.`;
+  };
 }
 
 function changeLetters(method: "retry" | "discard", done: string): Perform {

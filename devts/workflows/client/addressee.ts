@@ -45,7 +45,7 @@ export function addresseeOf(
   }
   return {
     hasOptions: true,
-    child(what, [input, options = {}], step, replyTo, round, line) {
+    child(what, [input, options = {}], step, replyTo, past) {
       check(what, options, { id: true });
       const { id = step } = propertiesOf(options);
       const start = payloads.encode(input, `${what}its input`);
@@ -55,8 +55,7 @@ export function addresseeOf(
         replyTo,
         start,
         hasVerdict: true,
-        round,
-        line,
+        ...past,
       } as const;
       const item = itemOf(what, id, CHILD, request);
       return { item, kind: "run", name: scope.name, id: String(id) };

@@ -348,7 +348,7 @@ export class WorkflowClient<I, R> implements Workflow<I, R>, RunSearch {
       checkChoice(`${what}restart`, restart, [true, false]);
       const found = !restart &&
         await new WorkflowCommands(scope).findRestart(this.name, id, timeout);
-      if (!found) return await runner.retry() !== null;
+      if (!found) return await runner.retry(!restart) !== null;
       throw new ChildRestartError(
         id,
         `${what}${found.cause} a retry of ${
@@ -359,9 +359,8 @@ export class WorkflowClient<I, R> implements Workflow<I, R>, RunSearch {
   }
 
   retryPlan(id: string): Promise<RetryPlan | null> {
-    const { scope, rules: { ruleSet } } = this.#context;
-    const confirmsRestarts = ruleSet.confirmsRestarts ||
-      !internalsOf(scope).node.defaults.restart;
+    const { ruleSet } = this.#context.rules;
+    const confirmsRestarts = this.#confirmsRestarts;
     return this.#call(
       "read",
       id,
@@ -370,9 +369,16 @@ export class WorkflowClient<I, R> implements Workflow<I, R>, RunSearch {
     );
   }
 
-  /** Retries a run, and says which failed steps it does not repeat. */
-  retryWithNote(id: string): Promise<Retried | null> {
-    return this.#call("retry", id, [], (runner) => runner.retry());
+  /** Retries a run for an operator, and says which failed steps it does not repeat. */
+  retryWithNote(id: string, lacksConsent: boolean): Promise<Retried | null> {
+    const isStrict = lacksConsent && this.#confirmsRestarts;
+    return this.#call("retry", id, [], (runner) => runner.retry(isStrict));
+  }
+
+  get #confirmsRestarts(): boolean {
+    const { scope, rules } = this.#context;
+    return rules.ruleSet.confirmsRestarts ||
+      !internalsOf(scope).node.defaults.restart;
   }
 
   remove(id: string, ...others: unknown[]): Promise<boolean> {

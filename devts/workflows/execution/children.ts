@@ -7,7 +7,14 @@ import { Fifo } from "@devts/node/internal";
 import { callItem, type Item } from "@devts/node/objects/internal";
 import { uuidOf } from "../../work/attempts/receipts.ts";
 import { CHILD, type ChildRequest, type Verdict } from "../../work/children.ts";
-import { addressOfRun, type ChildRow, RETRIED, type StepRow } from "../rows.ts";
+import {
+  addressOfRun,
+  type ChildRow,
+  HEAD,
+  type Head,
+  RETRIED,
+  type StepRow,
+} from "../rows.ts";
 import type { WorkflowContext } from "../run/context.ts";
 import type { RunError } from "../types.ts";
 import { storeError } from "../values.ts";
@@ -178,8 +185,12 @@ export class Children {
         argumentsOf(this.#context.payloads, call),
         uuidOf(`${nonce} ${call.key}`),
         [addressOfRun(name, id), call.key, token],
-        round,
-        line && uuidOf(`${line} ${call.key}`),
+        {
+          round,
+          line: line && uuidOf(`${line} ${call.key}`),
+          ...round && store.get<Head>(HEAD)?.forbidsRestarts &&
+            { forbidsRestarts: true },
+        },
       );
       outbox.post([item]);
       this.#journal.change(call, {

@@ -51,6 +51,35 @@ Deno.test("retry continues a failed grandchild, and refuses if it is removed or 
   }
 });
 
+Deno.test("a grandchild that is removed after the check of a retry restarts only with consent", async () => {
+  for (const restart of [false, true]) {
+    await using lab = new Lab();
+    let isUp = false;
+    const flow: Workflow<void, unknown> = await lab.deploy(
+      async (step): Promise<unknown> => {
+        const id = `${step.runId}.1`;
+        if (id.length < 6) {
+          return await step.call("down", flow, undefined, { id });
+        }
+        await step.do("charge", () => lab.seen.push("charge"));
+        await step.do("ship", { attempts: 1 }, () => assert(isUp));
+      },
+    );
+    await flow.start(undefined, { id: "1" });
+    await lab.clock.advance(0);
+    isUp = true;
+    assert(await flow.retry("1", { restart }));
+    assertEquals((await flow.get("1.1.1"))?.state, "failed");
+    await flow.remove("1.1.1");
+    await lab.clock.advance(0);
+    assertEquals((await flow.get("1"))?.state, restart ? "done" : "failed");
+    assertEquals(lab.seen.length, restart ? 2 : 1);
+    await flow.retry("1", { restart: true });
+    await lab.clock.advance(0);
+    assertEquals((await flow.get("1"))?.state, "done");
+  }
+});
+
 Deno.test("it refuses for a child that a cancel has stopped before the run failed", async () => {
   await using lab = new Lab();
   const slow = Promise.withResolvers<void>();

@@ -27,20 +27,29 @@ export interface Child {
   readonly method?: string;
 }
 
+/** What a child run must know of the earlier starts of its step. */
+export interface ChildPast {
+  /** Tells this start from earlier ones whose child has stopped or failed. */
+  readonly round?: string | undefined;
+  /** The id of the step before any restart of its run, or of an ancestor. Without one, it is missing. */
+  readonly line?: string | undefined;
+  /** `true` if the child must continue, and not start afresh. A child on 0.7.0 ignores it. */
+  readonly forbidsRestarts?: true | undefined;
+}
+
 /** Checks and encodes the arguments after the target of `publish` or `step.call`. `what` starts the message of an error. */
 export interface Addressee {
   /** A queue has none, as it takes published jobs in batches. */
   item?(what: string, args: readonly unknown[], origins?: Origins): Item;
   /** `true` if the last argument has options. */
   readonly hasOptions: boolean;
-  /** `step` is the id of the step. `round` tells this start from earlier ones whose child was cancelled. `line` is the id that the step has had before its run was restarted. */
+  /** `step` is the id of the step. */
   child(
     what: string,
     args: readonly unknown[],
     step: string,
     replyTo: ReplyTo,
-    round?: string,
-    line?: string,
+    past?: ChildPast,
   ): Child & { readonly item: Item };
 }
 
