@@ -34,6 +34,7 @@ Deno.test(mutantTest(
       () => simulate({ ...PAYOUTS, seeds: 100 }),
       SimulationError,
     );
-    assertMatch(message, /has earned[^]*withdrawAll[^]*"cancel payouts"/);
+    assertMatch(message, /has earned[^]*withdrawAll/);
+    assertMatch(message, /an operator does "cancel payouts"/);
   },
 ));

@@ -10,8 +10,7 @@ import { CHILD, type ChildRequest, type Verdict } from "../../work/children.ts";
 import {
   addressOfRun,
   type ChildRow,
-  HEAD,
-  type Head,
+  CONTINUED,
   RETRIED,
   type StepRow,
 } from "../rows.ts";
@@ -179,6 +178,7 @@ export class Children {
     const token = Math.floor(random() * 2 ** 48).toString(36);
     const noted = roundAfter(call.row) ?? store.get(RETRIED + call.key);
     const round = typeof noted === "string" ? noted : undefined;
+    const continued = store.get<[string, string]>(CONTINUED + call.key);
     try {
       const { item, ...child } = to.child(
         `Cannot use the step "${call.name}": `,
@@ -188,8 +188,8 @@ export class Children {
         {
           round,
           line: line && uuidOf(`${line} ${call.key}`),
-          ...round && store.get<Head>(HEAD)?.forbidsRestarts &&
-            { forbidsRestarts: true },
+          ...continued && continued[0] === round &&
+            { continues: continued[1] },
         },
       );
       outbox.post([item]);

@@ -197,32 +197,40 @@ export class Family {
     this.#request(key, verdict);
   }
 
-  /** Tells the jobs that have failed, or may just do so, that this run or an ancestor is gone. */
-  #orphanJobs(): void {
-    const { state, askAt, hasFailedChild } = this.#head ?? {};
-    if (askAt === undefined && !hasFailedChild && state !== "failed") return;
+  /** Tells the children that await a verdict, or may just fail, that this run or an ancestor is gone. */
+  #orphan(): void {
+    const { state, askAt, hasFailedChild, hasFailedJob } = this.#head ?? {};
+    const mayHaveFailed = hasFailedChild || hasFailedJob || state === "failed";
+    if (askAt === undefined && !mayHaveFailed) return;
     for (const [key, row] of this.#run.store.entries<StepRow>(STEP)) {
       const { child } = row;
+      if (child?.kind === "run" && isAwaited(row) && child.cancelledBy) {
+        this.#request(key, "unhandled");
+      }
       // The queue may have been retired since.
       if (
         child?.kind !== "job" || !senderOf(this.#context.scope, child.address)
       ) continue;
       if (needsVerdict(row) || isAwaited(row)) {
-        this.#request(key, "unhandled", true);
+        this.#request(key, "unhandled", { isGone: true });
       }
     }
   }
 
-  /** Cancels the children that are left, as the run has no use for them any more. */
-  cancelChildren(isGone = false): void {
-    if (isGone) this.#orphanJobs();
+  /**
+   * Cancels the children that are left, as the run has no use for them any more.
+   *
+   * @param awaitsVerdict The run has failed, and will pass on the verdict of its parent.
+   */
+  cancelChildren(isGone = false, awaitsVerdict = false): void {
+    if (isGone) this.#orphan();
     const { askAt, hasFailedChild } = this.#head ?? {};
     if (askAt === undefined && !hasFailedChild) return;
     let failed: { readonly hasFailedJob?: true } = {};
     for (const [key, row] of this.#run.store.entries<StepRow>(STEP)) {
       const { child } = row;
       if (!child || child.kind === "method") continue;
-      if (child.kind === "job" && needsVerdict(row)) {
+      if (isAwaited(row) || child.kind === "job" && needsVerdict(row)) {
         failed = { hasFailedJob: true };
       }
       if (isAwaited(row)) {
@@ -232,8 +240,11 @@ export class Family {
           child: { ...child, cancelledBy: "run" },
         });
       } else if (child.kind === "job" || row.value) continue;
+      const hasVerdict = child.kind === "job"
+        ? !isGone
+        : awaitsVerdict && needsVerdict(row);
       // A run that has failed passes it on to its own children.
-      this.#request(key, "cancel", isGone);
+      this.#request(key, "cancel", { isGone, hasVerdict });
     }
     this.#run.object.linger = 0;
     this.#run.update({
@@ -251,7 +262,11 @@ export class Family {
     }
   }
 
-  #request(key: string, op: "ask" | "cancel" | Verdict, isGone = false): void {
+  #request(
+    key: string,
+    op: "ask" | "cancel" | Verdict,
+    facts: { isGone?: boolean; hasVerdict?: boolean } = {},
+  ): void {
     const { id, store, object } = this.#run;
     const [nonce, child] = [this.#head?.nonce, store.get<StepRow>(key)?.child];
     if (nonce === undefined || !child) return;
@@ -263,7 +278,7 @@ export class Family {
         key,
         child,
         op,
-        { keepUntil: until, isGone },
+        { keepUntil: until, ...facts },
       ),
     ]);
   }

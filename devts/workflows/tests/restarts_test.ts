@@ -80,6 +80,22 @@ Deno.test("a grandchild that is removed after the check of a retry restarts only
   }
 });
 
+Deno.test("a step whose code is mended starts another child without consent", async () => {
+  await using lab = new Lab();
+  let id = "taken";
+  const flow: Workflow<void, unknown> = await lab.deploy(
+    async (step): Promise<unknown> =>
+      step.runId === "1" && await step.call("down", flow, undefined, { id }),
+  );
+  await flow.start(undefined, { id });
+  await flow.start(undefined, { id: "1" });
+  await lab.clock.advance(0);
+  id = "free";
+  assert(await flow.retry("1", KEEP));
+  await lab.clock.advance(0);
+  assertEquals((await flow.get("1"))?.state, "done");
+});
+
 Deno.test("it refuses for a child that a cancel has stopped before the run failed", async () => {
   await using lab = new Lab();
   const slow = Promise.withResolvers<void>();

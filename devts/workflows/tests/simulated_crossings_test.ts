@@ -1,13 +1,16 @@
 /** The cancel of a step can cross the failure of its child. */
-import { define, mount } from "@devts/devts/define";
+import { type App, define, mount } from "@devts/devts/define";
 import { simulateApp } from "@devts/devts/testing";
 import { assert, assertEquals } from "@std/assert";
 
 /** The children fail after 100 ms, so these timeouts fall before, into and after the delivery of their answers. */
 const TIMEOUTS = Array.from({ length: 40 }, (_, n) => 90 + 3 * n);
 
+const sleep = (ms: number): Promise<void> =>
+  new Promise((resolve) => setTimeout(resolve, ms));
+
 async function decline(): Promise<void> {
-  await new Promise((resolve) => setTimeout(resolve, 100));
+  await sleep(100);
   throw new Error("declined");
 }
 
@@ -15,41 +18,83 @@ const payments = define.jobs("payments", decline, {
   attempts: 1,
   concurrency: 100,
 });
-const sales = define.workflow("sales", async (step) => {
-  await step.sleep("wait", 100);
+const checks = define.workflow("checks", () => Promise.reject(new Error("no")));
+const sales = define.workflow("sales", async (step, isDeep: boolean) => {
+  await step.sleep("wait", isDeep ? 70 : 100);
+  if (isDeep) await step.call("check", checks, undefined);
   throw new Error("declined");
 });
 // It does not decide on the failures for a day.
 const orders = define.workflow("orders", async (step, timeout: number) => {
   await Promise.allSettled([
     step.call("charge", payments, undefined, { timeout }),
-    step.call("sell", sales, undefined, { timeout }),
+    step.call("sell", sales, false, { timeout }),
+    step.call("sell checked", sales, true, { timeout }),
     step.sleep("pack", 86_400_000),
   ]);
 });
+const features = { payments, checks, sales, orders };
+type Shop = App<typeof features>;
 
-Deno.test("a child that fails just as its step times out still awaits the verdict of its parent", async () => {
-  await simulateApp({
+/** Places an order with each timeout. The simulation's network gives the requests their delays. */
+function play(
+  order: (app: Shop, timeout: number) => Promise<unknown>,
+  check: (app: Shop) => Promise<void>,
+): Promise<unknown> {
+  return simulateApp({
     servers: 1,
     seeds: 1,
     faults: ["clock"],
     moments: /clients/,
     log() {},
-    setup: (node) => mount(node, { payments, sales, orders }),
+    setup: (node) => mount(node, features),
     async run(sim) {
       for (const timeout of TIMEOUTS) {
-        await sim.request("order", (app) => app.orders.start(timeout));
+        await sim.request("order", (app) => order(app, timeout));
       }
     },
-    async check(app) {
-      for (const children of [app.payments, app.sales]) {
-        const failed = await Array.fromAsync<{ handling?: string }>(
-          children.list("failed"),
-        );
-        assert(failed.length > 0 && failed.length < TIMEOUTS.length);
-        const handlings = new Set(failed.map(({ handling }) => handling));
-        assertEquals(handlings, new Set(["pending"]), children.name);
-      }
-    },
+    check,
+  });
+}
+
+async function handlingsOf(
+  children: Shop["payments" | "sales" | "checks"],
+): Promise<Set<string | undefined>> {
+  const failed = await Array.fromAsync<{ handling?: string }>(
+    children.list("failed"),
+  );
+  return new Set(failed.map(({ handling }) => handling));
+}
+
+Deno.test("a child that fails just as its step times out still awaits the verdict of its parent", async () => {
+  await play((app, timeout) => app.orders.start(timeout), async (app) => {
+    for (const children of [app.payments, app.sales]) {
+      const handlings = await handlingsOf(children);
+      assertEquals(handlings, new Set(["pending"]), children.name);
+    }
+    let compared = 0;
+    for await (const { id, handling } of app.checks.list("failed")) {
+      const { parent } = await app.checks.get(id) ?? {};
+      const sale = await app.sales.get(parent?.id ?? "");
+      if (sale?.state !== "failed") continue;
+      assertEquals(handling, "pending", "a grandchild");
+      compared++;
+    }
+    assert(compared > 0 && compared < TIMEOUTS.length);
+  });
+});
+
+Deno.test("it awaits no verdict of a parent that is removed in that moment", async () => {
+  await play(async (app, timeout) => {
+    for (let delay = 0; timeout < 150 && delay < 30; delay += 10) {
+      const id = await app.orders.start(timeout);
+      await sleep(timeout + delay);
+      await app.orders.remove(id);
+    }
+  }, async (app) => {
+    for (const children of [app.payments, app.sales]) {
+      const handlings = await handlingsOf(children);
+      assertEquals(handlings, new Set([undefined]), children.name);
+    }
   });
 });

@@ -33,8 +33,8 @@ export interface ChildPast {
   readonly round?: string | undefined;
   /** The id of the step before any restart of its run, or of an ancestor. Without one, it is missing. */
   readonly line?: string | undefined;
-  /** `true` if the child must continue, and not start afresh. A child on 0.7.0 ignores it. */
-  readonly forbidsRestarts?: true | undefined;
+  /** The address of a child that must continue, and not start afresh. A child on 0.7.0 ignores it. */
+  readonly continues?: string | undefined;
 }
 
 /** Checks and encodes the arguments after the target of `publish` or `step.call`. `what` starts the message of an error. */
