@@ -62,7 +62,7 @@ export type ChildRequest<Start> =
       readonly op: "ask" | "cancel" | Verdict;
       /** With `unhandled`, the time until which the parent can be retried, in ms since 1970. */
       readonly keepUntil?: number;
-      /** `true` if the parent, or an ancestor, was removed or has expired. A successor may do the work of its jobs again. */
+      /** With `unhandled`, `true` if the parent, or an ancestor, was removed or has expired. A successor may do the work of its jobs again. */
       readonly isGone?: true;
       /** With `cancel`, `true` if a verdict will follow in case the child has just failed. A parent on 0.7.0 sends none. */
       readonly hasVerdict?: true;

@@ -37,8 +37,8 @@ export const LOSSES = "losses";
 export const STEP = "step/";
 /** Begins the name of a row that marks a step whose failure `retry` has deleted. The name of its row follows. For a `call`, its value can be a round. */
 export const RETRIED = "retried/";
-/** Begins the name of a row with the round and the address of a child run that `retry` may only continue. The name of its step's row follows. */
-export const CONTINUED = "continued/";
+/** Begins the name of a row with the round and the address of a child run whose step `retry` has reopened. The name of the step's row follows. */
+export const EARLIER = "earlier/";
 /** Begins the names of unread messages, and of the ids of all messages, each with the names that have had it. */
 export const MESSAGE = "message/";
 export const SENT = "sent/";
@@ -131,6 +131,8 @@ export interface Head extends Origin {
   readonly hasFailedChild?: true | undefined;
   /** `true` if its children are cancelled, and one that has failed, or may just do so, must still learn of its expiry. */
   readonly hasFailedJob?: true | undefined;
+  /** `true` if its last retry lets no child run start afresh. */
+  readonly forbidsRestarts?: true | undefined;
   /** Time at which it asks its children for their answers. Without it, it has none. */
   readonly askAt?: number | undefined;
 }

@@ -10,7 +10,9 @@ import { CHILD, type ChildRequest, type Verdict } from "../../work/children.ts";
 import {
   addressOfRun,
   type ChildRow,
-  CONTINUED,
+  EARLIER,
+  HEAD,
+  type Head,
   RETRIED,
   type StepRow,
 } from "../rows.ts";
@@ -178,7 +180,8 @@ export class Children {
     const token = Math.floor(random() * 2 ** 48).toString(36);
     const noted = roundAfter(call.row) ?? store.get(RETRIED + call.key);
     const round = typeof noted === "string" ? noted : undefined;
-    const continued = store.get<[string, string]>(CONTINUED + call.key);
+    const earlier = round && store.get<Head>(HEAD)?.forbidsRestarts &&
+      store.get<[round: string, address: string]>(EARLIER + call.key);
     try {
       const { item, ...child } = to.child(
         `Cannot use the step "${call.name}": `,
@@ -188,8 +191,7 @@ export class Children {
         {
           round,
           line: line && uuidOf(`${line} ${call.key}`),
-          ...continued && continued[0] === round &&
-            { continues: continued[1] },
+          ...earlier && earlier[0] === round && { continues: earlier[1] },
         },
       );
       outbox.post([item]);

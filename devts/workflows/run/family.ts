@@ -197,21 +197,13 @@ export class Family {
     this.#request(key, verdict);
   }
 
-  /** Tells the children that await a verdict, or may just fail, that this run or an ancestor is gone. */
-  #orphan(): void {
-    const { state, askAt, hasFailedChild, hasFailedJob } = this.#head ?? {};
-    const mayHaveFailed = hasFailedChild || hasFailedJob || state === "failed";
-    if (askAt === undefined && !mayHaveFailed) return;
+  /** Tells the children that this run or an ancestor is gone. */
+  orphan(): void {
+    const { state, hasFailedJob } = this.#head ?? {};
+    if (state === "done" && !hasFailedJob) return;
     for (const [key, row] of this.#run.store.entries<StepRow>(STEP)) {
-      const { child } = row;
-      if (child?.kind === "run" && isAwaited(row) && child.cancelledBy) {
-        this.#request(key, "unhandled");
-      }
-      // The queue may have been retired since.
-      if (
-        child?.kind !== "job" || !senderOf(this.#context.scope, child.address)
-      ) continue;
-      if (needsVerdict(row) || isAwaited(row)) {
+      // The queue or the workflow may have been retired since.
+      if (mayOrphan(row) && senderOf(this.#context.scope, row.child.address)) {
         this.#request(key, "unhandled", { isGone: true });
       }
     }
@@ -222,17 +214,14 @@ export class Family {
    *
    * @param awaitsVerdict The run has failed, and will pass on the verdict of its parent.
    */
-  cancelChildren(isGone = false, awaitsVerdict = false): void {
-    if (isGone) this.#orphan();
+  cancelChildren(awaitsVerdict = false): void {
     const { askAt, hasFailedChild } = this.#head ?? {};
     if (askAt === undefined && !hasFailedChild) return;
     let failed: { readonly hasFailedJob?: true } = {};
     for (const [key, row] of this.#run.store.entries<StepRow>(STEP)) {
+      if (mayOrphan(row)) failed = { hasFailedJob: true };
       const { child } = row;
       if (!child || child.kind === "method") continue;
-      if (isAwaited(row) || child.kind === "job" && needsVerdict(row)) {
-        failed = { hasFailedJob: true };
-      }
       if (isAwaited(row)) {
         if (child.cancelledBy) continue;
         this.#run.store.set(key, {
@@ -240,11 +229,10 @@ export class Family {
           child: { ...child, cancelledBy: "run" },
         });
       } else if (child.kind === "job" || row.value) continue;
-      const hasVerdict = child.kind === "job"
-        ? !isGone
-        : awaitsVerdict && needsVerdict(row);
+      const hasVerdict = child.kind === "job" ||
+        awaitsVerdict && needsVerdict(row);
       // A run that has failed passes it on to its own children.
-      this.#request(key, "cancel", { isGone, hasVerdict });
+      this.#request(key, "cancel", { hasVerdict });
     }
     this.#run.object.linger = 0;
     this.#run.update({
@@ -293,4 +281,13 @@ function needsVerdict(
   // Its compensation may have failed, and the function of this run never sees that error. So somebody must repair it.
   if (kind === "run" && cancelledBy === "run") return false;
   return verdict !== undefined || hasFailed(row) && !hasStopped;
+}
+
+/** Returns true if the child of a step, or one of its descendants, may be a failure that nobody has handled. */
+function mayOrphan(
+  row: StepRow,
+): row is StepRow & { readonly child: ChildRow } {
+  const { kind, verdict } = row.child ?? {};
+  if (kind === "run") return !row.value && verdict !== "handled";
+  return kind === "job" && (needsVerdict(row) || isAwaited(row));
 }

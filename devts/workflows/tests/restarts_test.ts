@@ -80,6 +80,33 @@ Deno.test("a grandchild that is removed after the check of a retry restarts only
   }
 });
 
+Deno.test("the last retry decides on a restart, also if an earlier one has not reached the step", async () => {
+  for (const restart of [false, true]) {
+    await using lab = new Lab();
+    let isBroken = false;
+    const flow: Workflow<void, unknown> = await lab.deploy(
+      async (step): Promise<unknown> => {
+        if (step.runId === "child") {
+          await step.do("charge", () => lab.seen.push("charge"));
+        } else if (!isBroken) {
+          await step.call("down", flow, undefined, { id: "child" });
+        }
+        throw new Error("no");
+      },
+    );
+    const id = await flow.start();
+    await lab.clock.advance(0);
+    isBroken = true;
+    assert(await flow.retry(id, { restart: !restart }));
+    await lab.clock.advance(0);
+    await flow.remove("child");
+    isBroken = false;
+    assert(await flow.retry(id, { restart }));
+    await lab.clock.advance(0);
+    assertEquals(lab.seen.length, restart ? 2 : 1);
+  }
+});
+
 Deno.test("a step whose code is mended starts another child without consent", async () => {
   await using lab = new Lab();
   let id = "taken";

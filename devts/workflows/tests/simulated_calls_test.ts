@@ -60,7 +60,7 @@ const RULES: Readonly<
   ],
   "32: so does one that is removed": [
     "runner.ts",
-    "    this.#remote.clear();\n    this.#family.cancelChildren(true);",
+    "    this.#remote.clear();\n    this.#family.cancelChildren();",
     "    this.#remote.clear();",
     "remove",
     /: missing: $/m,

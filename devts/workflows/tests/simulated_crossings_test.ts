@@ -18,9 +18,16 @@ const payments = define.jobs("payments", decline, {
   attempts: 1,
   concurrency: 100,
 });
-const checks = define.workflow("checks", () => Promise.reject(new Error("no")));
+const scores = define.jobs("scores", () => Promise.reject(new Error("no")), {
+  attempts: 1,
+  concurrency: 100,
+});
+const checks = define.workflow(
+  "checks",
+  (step) => step.call("score", scores, undefined),
+);
 const sales = define.workflow("sales", async (step, isDeep: boolean) => {
-  await step.sleep("wait", isDeep ? 70 : 100);
+  await step.sleep("wait", isDeep ? 50 : 100);
   if (isDeep) await step.call("check", checks, undefined);
   throw new Error("declined");
 });
@@ -33,7 +40,7 @@ const orders = define.workflow("orders", async (step, timeout: number) => {
     step.sleep("pack", 86_400_000),
   ]);
 });
-const features = { payments, checks, sales, orders };
+const features = { payments, scores, checks, sales, orders };
 type Shop = App<typeof features>;
 
 /** Places an order with each timeout. The simulation's network gives the requests their delays. */
@@ -96,5 +103,16 @@ Deno.test("it awaits no verdict of a parent that is removed in that moment", asy
       const handlings = await handlingsOf(children);
       assertEquals(handlings, new Set([undefined]), children.name);
     }
+  });
+});
+
+Deno.test("the removal of the parent reaches the jobs at any depth", async () => {
+  await play(async (app, timeout) => {
+    const id = await app.orders.start(timeout);
+    await sleep(1_000);
+    await app.orders.remove(id);
+  }, async (app) => {
+    assert((await handlingsOf(app.scores)).size > 0);
+    assertEquals(await app.scores.retryAll({ includeOrphans: false }), 0);
   });
 });
