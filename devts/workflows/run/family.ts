@@ -202,8 +202,10 @@ export class Family {
     const { state, hasFailedJob } = this.#head ?? {};
     if (state === "done" && !hasFailedJob) return;
     for (const [key, row] of this.#run.store.entries<StepRow>(STEP)) {
-      // The queue or the workflow may have been retired since.
-      if (mayOrphan(row) && senderOf(this.#context.scope, row.child.address)) {
+      if (!mayOrphan(row)) continue;
+      // The queue or the workflow of an ended child may have been retired. An awaited one expects a verdict after its cancel.
+      const { address } = row.child;
+      if (isAwaited(row) || senderOf(this.#context.scope, address)) {
         this.#request(key, "unhandled", { isGone: true });
       }
     }

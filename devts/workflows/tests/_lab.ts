@@ -31,12 +31,20 @@ export class Lab implements AsyncDisposable {
     this.#create = create;
   }
 
-  /** Drains the server, and starts another one on its storage. */
-  async deploy<I = void, R = void>(
+  /** Restarts the server with a workflow. */
+  deploy<I = void, R = void>(
     run: (step: Step, input: I, controls: Controls) => R | PromiseLike<R>,
     options: AllOptions = {},
     limits: Partial<Limits> = {},
   ): Promise<Workflow<I, R> & RunSearch> {
+    const rules = rulesOf(options, { ...LIMITS, ...limits }, this.ruleSet);
+    return this.restart((node) =>
+      node.use("flow", this.#create<I, R>(run, options, rules))
+    );
+  }
+
+  /** Drains the server, and starts another one on its storage. */
+  async restart<T>(setup: (node: Node) => T): Promise<T> {
     await this.node?.drain();
     const node = this.node = createNode({
       cluster: "test",
@@ -45,10 +53,9 @@ export class Lab implements AsyncDisposable {
       transport: memory(),
       logger: this.log,
     });
-    const rules = rulesOf(options, { ...LIMITS, ...limits }, this.ruleSet);
-    const flow = node.use("flow", this.#create<I, R>(run, options, rules));
+    const feature = setup(node);
     await node.start();
-    return flow;
+    return feature;
   }
 
   /** Adds a further feature to the present server. */

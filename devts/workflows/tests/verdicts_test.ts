@@ -7,7 +7,7 @@ import { handledOf, TOTALS, totalsOf } from "../../jobs/owner/index_rows.ts";
 import { DatabaseCluster, TINY } from "../../jobs/tests/_database_cluster.ts";
 import { type Step, type Workflow, workflow } from "../mod.ts";
 import { testRule } from "./_faults.ts";
-import { DAY, idsOf, Lab } from "./_lab.ts";
+import { DAY, HOUR, idsOf, Lab } from "./_lab.ts";
 
 interface Shop {
   readonly flow: Workflow<void, unknown>;
@@ -284,6 +284,50 @@ for (const state of ["waiting", "running"] as const) {
     );
   });
 }
+
+Deno.test("a failed job is an orphan if an ancestor is removed while its run goes on", async () => {
+  await using lab = new Lab();
+  const flow: Workflow<void, unknown> = await lab.deploy(
+    (step): Promise<unknown> => {
+      if (step.runId === "order") return step.call("sale", flow, undefined);
+      const payment = step.call("pay", payments, null);
+      return Promise.allSettled([payment, step.sleep("wait", DAY)])
+        .then(() => payment);
+    },
+  );
+  const payments = lab.use("payments", jobs<null, void>({ attempts: 1 }));
+  payments.work(decline);
+  await payments.ready;
+  await flow.start(undefined, { id: "order" });
+  await lab.clock.advance(1_000);
+  await flow.remove("order");
+  await lab.clock.advance(5_000);
+  assertEquals(await payments.retryAll({ includeOrphans: false }), 0);
+  assertEquals(await payments.retryAll({ includeOrphans: true }), 1);
+});
+
+Deno.test("a job gets its verdict if its run is removed by a server that lacks the queue", async () => {
+  await using lab = new Lab();
+  const queue = jobs<null, void>({ attempts: 1 });
+  const pay = (step: Step): Promise<void> => step.call("pay", payments, null);
+  let flow = await lab.deploy(pay);
+  let payments = lab.use("payments", queue);
+  await payments.ready;
+  const id = await flow.start();
+  await lab.clock.advance(1_000);
+  flow = await lab.deploy(pay);
+  await flow.remove(id);
+  await lab.clock.advance(1_000);
+  // The cancel waits in the outbox of the run, while the job fails.
+  payments = await lab.restart((node) => node.use("payments", queue));
+  payments.work(decline);
+  await lab.clock.advance(1_000);
+  await lab.deploy(pay);
+  payments = lab.use("payments", queue);
+  await lab.clock.advance(HOUR);
+  const failed = await Array.fromAsync(payments.list("failed"));
+  assertEquals(failed.map(({ handling }) => handling), [undefined]);
+});
 
 Deno.test("a failed compensation is an orphan once its large run has expired", async () => {
   const cluster = new DatabaseCluster({ jobsWith, sizes: TINY }, {});
