@@ -165,7 +165,7 @@ export class Invocation {
 
   /** Shows the function the next end of a step, as one turn. */
   settleNext(): void {
-    const { journal, readers, advice } = this.#parts;
+    const { run, journal, readers, advice } = this.#parts;
     const next = journal.nextEnd();
     if (!next) return;
     const [call, row] = next;
@@ -175,10 +175,15 @@ export class Invocation {
     this.#plainRaces.settled(call);
     // No code sees the end of a loser, and another wait can undo it.
     if (!call.interest.hasLost) this.#values.settled(call.key, row);
+    // After a cancel that lasts, not even a retry has a use for an unshielded child.
+    const isFinal = row.isCancelled && run.ruleSet.cancelLasts;
     // One cancel rejects many steps. Only a step that the function has asked for since shows a further cancel.
     if (row.isCancelled && call.turn >= this.#cancelledIn) {
       this.#cancelledIn = this.#turn;
       advice.sawCancel(++this.#cancels);
+      for (const one of isFinal ? this.#failedCalls.splice(0) : []) {
+        (one.isShielded ? this.#failedCalls : this.#handledCalls).push(one);
+      }
     }
     if (isChild(call)) this.#copies.delete(call);
     const kept = call.interest.hasLost && keptBy(row);
@@ -190,7 +195,8 @@ export class Invocation {
     const error = errorFor(this.#context.scope, row.error);
     if (row.isCancelled) this.#cancellations.add(error);
     else advice.failed();
-    if (isChild(call)) this.#failedCalls.push(call);
+    const calls = isFinal ? this.#handledCalls : this.#failedCalls;
+    if (isChild(call)) calls.push(call);
     call.interest.state = "rejected";
     call.reject(error);
   }
@@ -209,7 +215,7 @@ export class Invocation {
     );
   }
 
-  /** Returns the failed calls after which the function has asked for another step, each once. */
+  /** Returns the failed calls after which the function has asked for another step, or that a cancel has made useless, each once. */
   takeHandled(): Call[] {
     return this.#handledCalls.splice(0);
   }

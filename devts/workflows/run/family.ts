@@ -203,9 +203,10 @@ export class Family {
     if (state === "done" && !hasFailedJob) return;
     for (const [key, row] of this.#run.store.entries<StepRow>(STEP)) {
       if (!mayOrphan(row)) continue;
-      // The queue or the workflow of an ended child may have been retired. An awaited one expects a verdict after its cancel.
-      const { address } = row.child;
-      if (isAwaited(row) || senderOf(this.#context.scope, address)) {
+      const { kind, address, retryAt } = row.child;
+      // The cancel of a job promises it this verdict. The queue or the workflow of another child may have been retired.
+      const isOwed = kind === "job" && isAwaited(row) && retryAt === undefined;
+      if (isOwed || senderOf(this.#context.scope, address)) {
         this.#request(key, "unhandled", { isGone: true });
       }
     }

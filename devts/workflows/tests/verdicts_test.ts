@@ -6,6 +6,7 @@ import { JobError, type Jobs, jobs } from "../../jobs/mod.ts";
 import { handledOf, TOTALS, totalsOf } from "../../jobs/owner/index_rows.ts";
 import { DatabaseCluster, TINY } from "../../jobs/tests/_database_cluster.ts";
 import { type Step, type Workflow, workflow } from "../mod.ts";
+import { LENIENT, SAFE } from "../rule_sets.ts";
 import { testRule } from "./_faults.ts";
 import { DAY, HOUR, idsOf, Lab } from "./_lab.ts";
 
@@ -305,6 +306,35 @@ Deno.test("a failed job is an orphan if an ancestor is removed while its run goe
   assertEquals(await payments.retryAll({ includeOrphans: false }), 0);
   assertEquals(await payments.retryAll({ includeOrphans: true }), 1);
 });
+
+for (const ruleSet of [SAFE, LENIENT]) {
+  Deno.test(`a cancel handles the failures of unshielded steps only if it lasts: ${ruleSet.cancelLasts}`, async () => {
+    await using lab = new Lab();
+    lab.ruleSet = ruleSet;
+    const flow = await lab.deploy(async (step): Promise<void> => {
+      const refund = step.shielded.call("refund", payments, "refund");
+      const charge = step.call("charge", payments, "charge");
+      await Promise.allSettled([refund, charge, step.sleep("wait", DAY)]);
+      await charge;
+    });
+    const payments = lab.use("payments", jobs<string, void>({ attempts: 1 }));
+    payments.work(decline);
+    await payments.ready;
+    const id = await flow.start();
+    await lab.clock.advance(1_000);
+    await flow.cancel(id);
+    await lab.clock.advance(1_000);
+    assertEquals((await flow.get(id))?.state, "failed");
+    const failed = await Array.fromAsync(payments.list("failed"));
+    assertEquals(
+      Object.fromEntries(failed.map(({ data, handling }) => [data, handling])),
+      {
+        refund: undefined,
+        charge: ruleSet.cancelLasts ? "handled" : undefined,
+      },
+    );
+  });
+}
 
 Deno.test("a job gets its verdict if its run is removed by a server that lacks the queue", async () => {
   await using lab = new Lab();
