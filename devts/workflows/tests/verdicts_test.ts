@@ -308,15 +308,24 @@ Deno.test("a failed job is an orphan if an ancestor is removed while its run goe
 });
 
 for (const ruleSet of [SAFE, LENIENT]) {
-  Deno.test(`a cancel handles the failures of unshielded steps only if it lasts: ${ruleSet.cancelLasts}`, async () => {
+  Deno.test(`a cancel handles the failures of unshielded jobs only if it lasts: ${ruleSet.cancelLasts}`, async () => {
     await using lab = new Lab();
     lab.ruleSet = ruleSet;
-    const flow = await lab.deploy(async (step): Promise<void> => {
-      const refund = step.shielded.call("refund", payments, "refund");
-      const charge = step.call("charge", payments, "charge");
-      await Promise.allSettled([refund, charge, step.sleep("wait", DAY)]);
-      await charge;
-    });
+    const flow: Workflow<void, void> = await lab.deploy(
+      async (step): Promise<void> => {
+        if (step.runId === "sale") decline();
+        const sale = step.call("sell", flow, undefined, { id: "sale" });
+        const refund = step.shielded.call("refund", payments, "refund");
+        const charge = step.call("charge", payments, "charge");
+        await Promise.allSettled([
+          sale,
+          refund,
+          charge,
+          step.sleep("wait", DAY),
+        ]);
+        await charge;
+      },
+    );
     const payments = lab.use("payments", jobs<string, void>({ attempts: 1 }));
     payments.work(decline);
     await payments.ready;
@@ -325,6 +334,8 @@ for (const ruleSet of [SAFE, LENIENT]) {
     await flow.cancel(id);
     await lab.clock.advance(1_000);
     assertEquals((await flow.get(id))?.state, "failed");
+    const { state, handling } = await flow.get("sale") ?? {};
+    assertEquals([state, handling], ["failed", undefined]);
     const failed = await Array.fromAsync(payments.list("failed"));
     assertEquals(
       Object.fromEntries(failed.map(({ data, handling }) => [data, handling])),
@@ -357,6 +368,21 @@ Deno.test("a job gets its verdict if its run is removed by a server that lacks t
   await lab.clock.advance(HOUR);
   const failed = await Array.fromAsync(payments.list("failed"));
   assertEquals(failed.map(({ handling }) => handling), [undefined]);
+});
+
+Deno.test("an expired run sends nothing to a retired queue that never took its job", async () => {
+  await using lab = new Lab();
+  const pay = (step: Step): Promise<void> =>
+    Promise.race([step.call("pay", payments, null), step.sleep("wait", 100)]);
+  let flow = await lab.deploy(pay, { keep: HOUR });
+  const payments = lab.use("payments", jobs<null, void>({ maxJobs: 1 }));
+  await payments.add(null);
+  const id = await flow.start();
+  await lab.clock.advance(10_000);
+  flow = await lab.deploy(pay, { keep: HOUR });
+  await lab.clock.advance(2 * HOUR);
+  assertEquals(await flow.get(id), null);
+  assertEquals(lab.log.of("warn").filter((text) => /outbox/.test(text)), []);
 });
 
 Deno.test("a failed compensation is an orphan once its large run has expired", async () => {
