@@ -64,6 +64,8 @@ export type ChildRequest<Start> =
       readonly keepUntil?: number;
       /** With `unhandled`, `true` if the parent, or an ancestor, was removed or has expired. A successor may do the work of its jobs again. */
       readonly isGone?: true;
+      /** `true` if a cancel that lasts has reached the parent, or an ancestor, and no step on the way is shielded. */
+      readonly isWithdrawn?: true;
       /** With `cancel`, `true` if a verdict will follow in case the child has just failed. A parent on 0.7.0 sends none. */
       readonly hasVerdict?: true;
     }

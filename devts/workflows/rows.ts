@@ -131,6 +131,8 @@ export interface Head extends Origin {
   readonly hasFailedChild?: true | undefined;
   /** `true` if its children are cancelled, and one that has failed, or may just do so, must still learn of its expiry. */
   readonly hasFailedJob?: true | undefined;
+  /** `true` from a cancel that lasts, also of an ancestor, until a retry. Nobody has a use for its unshielded jobs. */
+  readonly isWithdrawn?: true | undefined;
   /** `true` if an ancestor is gone. Its children learn that when it ends. */
   readonly isOrphan?: true | undefined;
   /** `true` if its last retry lets no child run start afresh. */

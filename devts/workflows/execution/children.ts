@@ -45,7 +45,8 @@ export function requestOf(
   key: string,
   { kind, address, token }: ChildRow,
   op: "ask" | "cancel" | Verdict,
-  { keepUntil = 0, isGone = false, hasVerdict = false } = {},
+  { keepUntil = 0, isGone = false, isWithdrawn = false, hasVerdict = false } =
+    {},
 ): Item {
   const replyTo = [addressOfRun(scope.name, parent.id), key, token] as const;
   if (kind === "method") return callItem(scope, "", address, "", [], replyTo);
@@ -53,6 +54,7 @@ export function requestOf(
   const request: ChildRequest<never> = {
     op,
     ...isGone && { isGone },
+    ...isWithdrawn && { isWithdrawn },
     ...hasVerdict && { hasVerdict },
     id,
     replyTo,
@@ -249,7 +251,8 @@ export class Children {
     const child = call.row?.child;
     if (!child || !this.#cancellable.delete(call)) return;
     const hasVerdict = child.kind === "job" || cancelledBy === "timeout";
-    this.#request(call, child, "cancel", hasVerdict);
+    const isWithdrawn = cancelledBy === "run" && this.#run.ruleSet.cancelLasts;
+    this.#request(call, child, "cancel", { hasVerdict, isWithdrawn });
     this.#journal.change(call, {
       child: { ...child, cancelledBy },
       due: undefined,
@@ -262,13 +265,11 @@ export class Children {
     { key }: ChildCall,
     child: ChildRow,
     op: "ask" | "cancel",
-    hasVerdict = false,
+    facts: { hasVerdict?: boolean; isWithdrawn?: boolean } = {},
   ): void {
     const { id, origin: { nonce }, outbox } = this.#run;
     outbox.post([
-      requestOf(this.#context.scope, { id, nonce }, key, child, op, {
-        hasVerdict,
-      }),
+      requestOf(this.#context.scope, { id, nonce }, key, child, op, facts),
     ]);
   }
 

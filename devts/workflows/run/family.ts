@@ -189,10 +189,14 @@ export class Family {
   }
 
   /** Sends a verdict to the child of a step, if that has failed and needs it. */
-  judge(key: string, verdict: Verdict | null): void {
-    if (!verdict) return;
+  judge(key: string, given: Verdict | null): void {
+    if (!given) return;
     const row = this.#run.store.get<StepRow>(key);
-    if (!row || !needsVerdict(row) || row.child.verdict === verdict) return;
+    if (!row || !needsVerdict(row)) return;
+    // A child run may have a failed compensation, so it decides on its own children.
+    const isUseless = row.child.kind === "job" && this.#isWithdrawn(row.child);
+    const verdict = isUseless ? "handled" : given;
+    if (row.child.verdict === verdict) return;
     this.#run.store.set(key, { ...row, child: { ...row.child, verdict } });
     this.#request(key, verdict);
   }
@@ -245,6 +249,10 @@ export class Family {
     });
   }
 
+  #isWithdrawn({ isShielded }: ChildRow): boolean {
+    return this.#head?.isWithdrawn === true && !isShielded;
+  }
+
   *#awaited(): Generator<
     [string, Required<Pick<StepRow, "child" | "started">>]
   > {
@@ -269,7 +277,7 @@ export class Family {
         key,
         child,
         op,
-        { keepUntil: until, ...facts },
+        { keepUntil: until, isWithdrawn: this.#isWithdrawn(child), ...facts },
       ),
     ]);
   }

@@ -40,7 +40,11 @@ const orders = define.workflow("orders", async (step, timeout: number) => {
     step.sleep("pack", 86_400_000),
   ]);
 });
-const features = { payments, scores, checks, sales, orders };
+const resales = define.workflow(
+  "resales",
+  (step) => step.call("sell", sales, true),
+);
+const features = { payments, scores, checks, sales, orders, resales };
 type Shop = App<typeof features>;
 
 /** Places an order with each timeout. The simulation's network gives the requests their delays. */
@@ -103,6 +107,23 @@ Deno.test("it awaits no verdict of a parent that is removed in that moment", asy
       const handlings = await handlingsOf(children);
       assertEquals(handlings, new Set([undefined]), children.name);
     }
+  });
+});
+
+Deno.test("a cancel that crosses the failure of a child leaves no job for a bulk retry, at any depth", async () => {
+  await play(async (app, timeout) => {
+    const id = await app.resales.start();
+    await sleep(3 * (timeout - 70));
+    await app.resales.cancel(id);
+  }, async (app) => {
+    const ends = new Set<string>();
+    for await (const { id } of app.resales.list("cancelled")) {
+      const child = (await app.resales.get(id))?.steps[0]?.child;
+      ends.add((await app.sales.get(child?.id ?? ""))?.state ?? "missing");
+    }
+    assert(ends.has("failed") && ends.has("cancelled"), [...ends].join());
+    const failed = await Array.fromAsync(app.resales.list("failed"));
+    assertEquals(await app.scores.retryAll(), failed.length);
   });
 });
 
