@@ -107,11 +107,16 @@ const ACTIONS: readonly [[string, Action], ...[string, Action][]] = [
 async function goBack(sim: Sim): Promise<void> {
   const file = new MemoryFile();
   await sim.sleep(4_000 * Math.random());
+  // A suspended server may go on with an earlier attempt, which would freeze the restored cluster.
+  const answered = new AbortController();
+  const { signal } = answered;
   await sim.request("backup", async ({ node }) => {
+    if (signal.aborted) return;
     // An interrupted attempt may have left the cluster frozen.
     await unfreeze(node);
-    await backupWith(file, node, "file", { freeze: true });
+    await backupWith(file, node, "file", { freeze: true, signal });
   });
+  answered.abort();
   await sim.sleep(2_000 * Math.random());
   await sim.request(
     "restore",
