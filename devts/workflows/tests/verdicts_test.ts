@@ -347,6 +347,28 @@ for (const ruleSet of [SAFE, LENIENT]) {
   });
 }
 
+Deno.test("the unshielded compensation of a lenient child stays a dead letter", async () => {
+  await using lab = new Lab();
+  lab.ruleSet = SAFE;
+  const flow = await lab.deploy((step): Promise<void> =>
+    step.call("sell", sales, undefined)
+  );
+  const refunds = lab.use("refunds", jobs<null, void>({ attempts: 1 }));
+  const sales = lab.use(
+    "sales",
+    workflow<void, void>((step) =>
+      step.sleep("wait", DAY).catch(() => step.call("refund", refunds, null))
+    ),
+  );
+  refunds.work(decline);
+  await Promise.all([refunds.ready, sales.ready]);
+  const id = await flow.start();
+  await lab.clock.advance(1_000);
+  await flow.cancel(id);
+  await lab.clock.advance(2 * DAY);
+  assertEquals(await refunds.retryAll({ includeOrphans: true }), 1);
+});
+
 Deno.test("a job gets its verdict if its run is removed by a server that lacks the queue", async () => {
   await using lab = new Lab();
   const queue = jobs<null, void>({ attempts: 1 });
