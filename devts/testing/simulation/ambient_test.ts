@@ -6,7 +6,8 @@ import {
 } from "@std/assert";
 import { AsyncLocalStorage } from "node:async_hooks";
 import nodeCrypto from "node:crypto";
-import { readFile } from "node:fs/promises";
+import { once } from "node:events";
+import { connect, createServer } from "node:net";
 import process from "node:process";
 import timers from "node:timers/promises";
 import { newOrigin } from "@devts/node/objects/internal";
@@ -108,23 +109,44 @@ Deno.test("timers follow simulated time, and keep their async context", async ()
   });
 });
 
-Deno.test("a simulation that waits for real I/O does not pass, and names the code", async () => {
-  const reads: Promise<unknown>[] = [];
-  function read(): Promise<undefined> {
-    const text = readFile(new URL(import.meta.url));
-    reads.push(text);
-    return text.then(() => undefined);
-  }
-  const waits: Record<string, Options<undefined>> = {
-    "setup()": { setup: async (node) => ({ node, env: await read() }) },
-    "run()": { run: read },
-    "check()": { check: read },
-    '"load l1"': { run: (sim) => sim.request("load l1", read) },
-    "fetch()": { run: () => fetch("http://127.0.0.1:1").catch(() => {}) },
-  };
-  for (const [who, options] of Object.entries(waits)) {
+/** Returns the places that can wait for something real, by their names in an error. */
+function waitsFor(
+  wait: () => Promise<undefined>,
+): [string, Options<undefined>][] {
+  return [
+    ["setup()", { setup: async (node) => ({ node, env: await wait() }) }],
+    ["run()", { run: wait }],
+    ["check()", { check: wait }],
+    ['"load l1"', { run: (sim) => sim.request("load l1", wait) }],
+  ];
+}
+
+Deno.test("a simulation that goes on after a real event does not pass, and names the code", async () => {
+  const real = setImmediate;
+  const waits = waitsFor(() =>
+    new Promise((resolve) => real(() => resolve(undefined)))
+  );
+  const run = () => fetch("http://127.0.0.1:1").catch(() => {});
+  for (const [who, options] of [...waits, ["fetch()", { run }] as const]) {
     const text = `${who} has waited for real I/O`;
     await assertRejects(() => simulate(options), Error, text);
+  }
+});
+
+Deno.test("nor does one that waits for a socket, even if its time runs out first", async () => {
+  await using server = createServer((socket) => socket.end());
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const address = server.address();
+  assert(typeof address === "object" && address);
+  const reads: Promise<unknown>[] = [];
+  const waits = waitsFor(() => {
+    const closed = once(connect(address.port, "127.0.0.1").resume(), "close");
+    reads.push(closed);
+    return closed.then(() => undefined);
+  });
+  for (const [who, options] of waits) {
+    const { message } = await assertRejects(() => simulate(options), Error);
+    assert(message.includes(who) && message.includes("real I/O"), message);
     await Promise.all(reads);
   }
 });

@@ -67,7 +67,10 @@ export class Clients implements Simulation<unknown, unknown> {
       for (let attempt = 1;; attempt++) {
         try {
           const to = await this.#pick(title, server);
-          return await this.#send(title, route, to, timeout);
+          const advice = attempt > 1 && attempt >= attempts
+            ? `. "${title}" may never settle, or wait for real I/O`
+            : "";
+          return await this.#send(title, route, to, timeout, advice);
         } catch (error) {
           const text = `gets ${brief(error)}`;
           this.#cluster.journal.note("a client", { kind: "error", text });
@@ -93,6 +96,7 @@ export class Clients implements Simulation<unknown, unknown> {
     route: Route<T>,
     server: Server,
     timeout: number,
+    advice: string,
   ): Promise<T> {
     const { clock } = this.#cluster.outside;
     const { promise, resolve, reject } = Promise.withResolvers<T>();
@@ -100,7 +104,7 @@ export class Clients implements Simulation<unknown, unknown> {
       reject(
         new Error(
           `no answer from ${server.id}${
-            server.isAlive ? ` in ${timeout} ms` : ""
+            server.isAlive ? ` in ${timeout} ms${advice}` : ""
           }`,
         ),
       );

@@ -244,7 +244,7 @@ class Trial implements Director, Run {
         ? `"${first.title}" has no answer`
         : "it has not ended";
       const advice = this.#phase === "setup"
-        ? "Start the node before you await one of its features"
+        ? "Start the node before you await one of its features, and wait for no real I/O"
         : "A promise may never settle, or wait for real I/O. For long waits, use sim.skip()";
       this.fail(new Error(`${what} after 20 simulated minutes. ${advice}`));
     });
