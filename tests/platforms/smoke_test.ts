@@ -13,7 +13,7 @@ import { SETUPS } from "./smoke/_setups.ts";
 
 const README = await Deno.readTextFile(new URL("README.md", ROOT));
 const SHOP = Array.from(
-  README.matchAll(/^```ts.*\n([^]*?)^```/gm),
+  README.matchAll(/^```ts ignore check\n([^]*?)^```/gm),
   ([, code]) => code,
 ).join("\n");
 const SERVER = await Deno.readTextFile(

@@ -17,6 +17,15 @@ const TESTS = `
       await acceptsTwin(one, 1, ${IS_GATE ? 2 : 5});
     });
   }`;
+/** Only those of Node.js replace the immediates that a simulation needs. */
+const FAKE_TIMERS = `
+  import { rejects } from "node:assert";
+  import { simulateApp } from "@devts/devts/testing";
+  test("fake timers are refused", async ({ mock }) => {
+    mock.timers.enable();
+    const options = { setup() {}, run() {}, check() {} };
+    await rejects(simulateApp(options), /under fake timers/);
+  });`;
 
 for (const runtime of Deno.env.get("RUNTIMES")?.split(",") ?? []) {
   Deno.test(`simulateApp works in the test runner of ${runtime}`, async () => {
@@ -27,7 +36,8 @@ for (const runtime of Deno.env.get("RUNTIMES")?.split(",") ?? []) {
     });
     await Deno.writeTextFile(
       `${project.path}/apps.test.mjs`,
-      `import { test } from "${isBun ? "bun" : "node"}:test";${TESTS}`,
+      `import { test } from "${isBun ? "bun" : "node"}:test";${TESTS}` +
+        (isBun ? "" : FAKE_TIMERS),
     );
     const { success, stdout, stderr } = await new Deno.Command(runtime, {
       args: isBun
@@ -39,7 +49,7 @@ for (const runtime of Deno.env.get("RUNTIMES")?.split(",") ?? []) {
     assert(success, output);
     assertMatch(
       output,
-      new RegExp(`^(?:# pass ${COUNT}| ${COUNT} pass)$`, "m"),
+      new RegExp(`^(?:# pass ${COUNT + 1}| ${COUNT} pass)$`, "m"),
     );
   });
 }

@@ -6,7 +6,7 @@
  * between two batches has therefore waited for something real.
  */
 import process from "node:process";
-import { setImmediate } from "node:timers";
+import timers, { setImmediate } from "node:timers";
 import { isGuardedRejection } from "@devts/node/internal";
 import type { Clock } from "@devts/routing";
 import type { VirtualClock } from "@devts/routing/testing";
@@ -34,7 +34,8 @@ export function on({ clock }: Place, delay: number): Promise<void> {
 /** Rejects if a test runner has replaced the immediates of `node:timers`, as no event would ever run. */
 export async function expectRealTimers(): Promise<void> {
   let hasFired = false;
-  setImmediate(() => hasFired = true);
+  // The named import follows this property once `ambient.ts` has updated the exports.
+  timers.setImmediate(() => hasFired = true);
   // Each digest takes a turn of the real event loop.
   for (let turn = 0; turn < 1_000; turn++) {
     await crypto.subtle.digest("SHA-1", new Uint8Array(1_024));

@@ -22,11 +22,11 @@ function simulate(hasKey, seeds) {
   });
 }
 
-test("fake timers are refused", async () => {
+test("the fake timers of Vitest do not hide a mistake", async () => {
   vi.useFakeTimers();
-  const end = await simulate(true, 1).catch((error) => error.message);
+  const end = await simulate(false, 100).catch((error) => error.message);
   vi.useRealTimers();
-  expect(end).toMatch(/under fake timers/);
+  expect(end).toMatch(/env.pay[^]*env.pay/);
 });
 
 test("a simulation finds a double charge, and accepts one with a key", async () => {
