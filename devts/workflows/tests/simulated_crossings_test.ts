@@ -83,6 +83,14 @@ Deno.test("a child that fails just as its step times out still awaits the verdic
       const handlings = await handlingsOf(children);
       assertEquals(handlings, new Set(["pending"]), children.name);
     }
+    // Some children fail and some are cancelled, so the timeouts span the crossing.
+    let sold = 0;
+    for await (const { id } of app.sales.list("failed")) {
+      if ((await app.sales.get(id))?.parent?.step === "sell") sold++;
+    }
+    for (const failed of [sold, (await app.payments.counts()).failed]) {
+      assert(failed > 0 && failed < TIMEOUTS.length);
+    }
     let compared = 0;
     for await (const { id, handling } of app.checks.list("failed")) {
       const { parent } = await app.checks.get(id) ?? {};
