@@ -5,27 +5,42 @@ import { jobs } from "@devts/devts/jobs";
 import { memoryStorage } from "@devts/devts/storage";
 import { memory } from "@devts/devts/transport/memory";
 import { eventually } from "../../../node/tests/_support.ts";
-import { ChildRestartError, type Workflow, workflow } from "../mod.ts";
+import {
+  ChildRestartError,
+  type Step,
+  type Workflow,
+  workflow,
+} from "../mod.ts";
 import { SAFE } from "../rule_sets.ts";
 import { Lab } from "./_lab.ts";
 
 const KEEP = { restart: false };
 
+/** Deploys a workflow whose run "1" awaits "1.1", which awaits "1.1.1". Only the last does the work. */
+async function deployChain(
+  lab: Lab,
+  work: (step: Step) => Promise<void>,
+): Promise<Workflow<void, unknown>> {
+  const flow: Workflow<void, unknown> = await lab.deploy(
+    (step): Promise<unknown> => {
+      const id = `${step.runId}.1`;
+      return id.length < 6
+        ? step.call("down", flow, undefined, { id })
+        : work(step);
+    },
+  );
+  return flow;
+}
+
 Deno.test("retry continues a failed grandchild, and refuses if it is removed or cancelled", async () => {
   for (const fate of ["failed", "removed", "cancelled"]) {
     await using lab = new Lab();
     let isUp = false;
-    const flow: Workflow<void, unknown> = await lab.deploy(
-      async (step): Promise<unknown> => {
-        const id = `${step.runId}.1`;
-        if (id.length < 6) {
-          return await step.call("down", flow, undefined, { id });
-        }
-        await step.do("charge", () => lab.seen.push("charge"));
-        await step.sleep("pack", 1_000);
-        await step.do("ship", { attempts: 1 }, () => assert(isUp));
-      },
-    );
+    const flow = await deployChain(lab, async (step) => {
+      await step.do("charge", () => lab.seen.push("charge"));
+      await step.sleep("pack", 1_000);
+      await step.do("ship", { attempts: 1 }, () => assert(isUp));
+    });
     await flow.start(undefined, { id: "1" });
     await lab.clock.advance(0);
     if (fate === "cancelled") await flow.cancel("1.1.1");
@@ -55,16 +70,10 @@ Deno.test("a grandchild that is removed after the check of a retry restarts only
   for (const restart of [false, true]) {
     await using lab = new Lab();
     let isUp = false;
-    const flow: Workflow<void, unknown> = await lab.deploy(
-      async (step): Promise<unknown> => {
-        const id = `${step.runId}.1`;
-        if (id.length < 6) {
-          return await step.call("down", flow, undefined, { id });
-        }
-        await step.do("charge", () => lab.seen.push("charge"));
-        await step.do("ship", { attempts: 1 }, () => assert(isUp));
-      },
-    );
+    const flow = await deployChain(lab, async (step) => {
+      await step.do("charge", () => lab.seen.push("charge"));
+      await step.do("ship", { attempts: 1 }, () => assert(isUp));
+    });
     await flow.start(undefined, { id: "1" });
     await lab.clock.advance(0);
     isUp = true;
