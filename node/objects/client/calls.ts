@@ -206,6 +206,10 @@ export class Calls implements CallTarget {
     this.#now = -1;
   };
   #cancelSweep: (() => void) | null = null;
+  /** Time at which a call last started the sweeps, in ms. */
+  #startedSweepsAt = -Infinity;
+  /** `true` until the first sweep after a quiet time. If the calls end before it, it would wake the process for nothing. */
+  #isSweepAvoidable = false;
   #isOpening = false;
   #isClosed = false;
   /** Why this node makes no calls; `null` if it does. */
@@ -321,7 +325,12 @@ export class Calls implements CallTarget {
         this.#await(call, own.quorum.epoch, now, reply);
       } else if (commit || this.#held.has(key)) this.#hold(call, commit);
       else this.#send(call, now, partition);
-      if (!this.#cancelSweep && this.#open.size > 0) this.#sweepLater();
+      if (!this.#cancelSweep && this.#open.size > 0) {
+        // Calls in a row share a timer, which costs less than one for each.
+        this.#isSweepAvoidable = now - this.#startedSweepsAt > 2 * SWEEP;
+        this.#startedSweepsAt = now;
+        this.#sweepLater();
+      }
       return promise;
     } catch (error) {
       const call = internalsOf(this.#context.scope).beginCall<unknown>(
@@ -680,6 +689,11 @@ export class Calls implements CallTarget {
     cancel();
     this.#open.delete(ticket);
     all.remove(number);
+    if (!this.#isSweepAvoidable || this.#open.size > 0) return;
+    // The last sweep reads a missing table.
+    if (this.#context.table.current === null) return;
+    this.#cancelSweep?.();
+    this.#cancelSweep = null;
   }
 
   /** Ends the wait for a call if a signal aborts. */
@@ -710,6 +724,7 @@ export class Calls implements CallTarget {
     const { counters, table, owners, scope } = this.#context;
     this.#cancelSweep = sharedTimers(this.#clock).after(SWEEP, () => {
       this.#cancelSweep = null;
+      this.#isSweepAvoidable = false;
       const now = this.#clock.now();
       const slow = new Set<string>();
       const isAnyAway = this.#isAnyAway();

@@ -142,19 +142,22 @@ export class Alarms {
     due = this.#timeOf(at),
   ): void {
     let alarms = this.#partitions.get(partition);
+    const before = alarms?.get(key);
+    // Its timer would wake the process for nothing.
+    const wasNext = before !== undefined && before === this.#queue.peek();
     if (at === 0 || this.#timeOf(at) >= this.#horizon) {
       if (at > 0 && !isUnderTestClock()) this.#hasAll = false;
       alarms?.delete(key);
+      if (wasNext) this.#wait();
       return;
     }
     if (!alarms) this.#partitions.set(partition, alarms = new Map());
-    const before = alarms.get(key);
     if (before?.at === at && before.due === due) return;
     const alarm = { partition, key, at, failures, due };
     alarms.set(key, alarm);
     this.#queue.push(alarm);
     if (this.#queue.length > this.#maxLength) this.#cut();
-    else if (this.#queue.peek() === alarm) this.#wait();
+    else if (wasNext || this.#queue.peek() === alarm) this.#wait();
   }
 
   /** Returns the number of overdue alarms in memory that wait for their turn or a retry, and the longest delay in ms. */
@@ -308,7 +311,7 @@ export class Alarms {
     const { clock, wallClock } = this.#scope;
     this.#cancelWait?.();
     this.#cancelWait = null;
-    const next = Math.min(this.#queue.peek()?.due ?? Infinity, this.#cutoff);
+    const next = Math.min(this.#next()?.due ?? Infinity, this.#cutoff);
     if (next === Infinity || !this.#mayFire) return;
     const delay = Math.max(0, next - wallClock());
     if (delay > 0 || !this.#lanes) {
