@@ -591,6 +591,7 @@ function nodeInternals(
     addRelay: (relay) => network.addRelay(relay),
     addressesAt: (ips) => network.addressesAt(ips),
     linkClosedAt: (id) => network.linkClosedAt(id),
+    hasLink: (id) => network.links.get(id) !== undefined,
     isGuest: () => network.isGuest,
     isUnannounced: (id) => services.recipients.isUnannounced(id),
     mayHandle: (id, name) =>

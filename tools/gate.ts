@@ -28,6 +28,7 @@ export const KINDS: Readonly<Record<string, Kind>> = {
       "objects_upgrade",
       "postgres_upgrade",
       "values_upgrade",
+      "watchers_upgrade",
     ],
   },
   "examples": {

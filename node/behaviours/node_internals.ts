@@ -62,6 +62,8 @@ export interface NodeInternals extends FileUser {
   addressesAt(ips: () => readonly string[]): readonly string[];
   /** Returns the time at which a node closed its link without a goodbye, in ms; `null` if that is open, or ended otherwise. */
   linkClosedAt(id: string): number | null;
+  /** Returns true if this node has an open link to another one. The links that a router brings do not count. */
+  hasLink(id: string): boolean;
   /** Returns true if this node is a guest. */
   isGuest(): boolean;
   /** Returns true if this node reaches another one, and does not know yet which events it handles. */

@@ -26,7 +26,7 @@ import { type Entry, isWaiting } from "./entry.ts";
 import type { JobTable } from "./table.ts";
 import { MAX_INTERVAL, parseWorker } from "./worker_table.ts";
 
-/** Maximum size of the jobs that are pushed at once, in bytes. All nodes with the queue get the event. */
+/** Maximum size of the jobs that are pushed at once, in bytes. */
 const MAX_PUSH = 32_768;
 
 /** Options of a {@linkcode Dispatcher}. */
@@ -42,7 +42,8 @@ export interface DispatcherContext {
 /** The object of the queue. */
 interface QueueObject {
   readonly store: KeyStore;
-  emit(event: QueueEvent): void;
+  /** Sends an event to all nodes with the queue, or to one. */
+  emit(event: QueueEvent, only?: string): void;
   /** Returns true if a further failure would find no room for the job of `onFailed`. */
   isCongested(): boolean;
 }
@@ -194,11 +195,12 @@ export class Dispatcher {
       if (this.#hasFreeSlot(worker, demand)) {
         this.#woken = { worker, until: now + MAX_INTERVAL };
       }
-      this.#queue.emit({ kind: "wake", id: worker });
+      this.#queue.emit({ kind: "wake", id: worker }, node);
       return 1;
     }
     const tasks = this.#assign(worker, Math.min(room, count), MAX_PUSH, now);
-    this.#queue.emit({ kind: "tasks", id: worker, turn: demand.turn, tasks });
+    const { turn } = demand;
+    this.#queue.emit({ kind: "tasks", id: worker, turn, tasks }, node);
     if (tasks.length > 0 && tasks.length < room) this.#idle.set(worker, idle);
     return tasks.length;
   }

@@ -20,7 +20,7 @@ export class Feed {
   readonly waiting = new Set<() => void>();
   /** The functions that wake the workers of this node, by name. */
   readonly workers = new Map<string, () => void>();
-  readonly #scope: Pick<Scope, "defer" | "signal">;
+  readonly #scope: Pick<Scope, "id" | "defer" | "signal">;
   readonly #objects: Objects<Head>;
   readonly #head: Remote<Head>;
   #isFollowing = false;
@@ -29,7 +29,10 @@ export class Feed {
   readonly #shared = new Map<string, Promise<Read>>();
   readonly #reads = new Slots(MAX_READS);
 
-  constructor(scope: Pick<Scope, "defer" | "signal">, objects: Objects<Head>) {
+  constructor(
+    scope: Pick<Scope, "id" | "defer" | "signal">,
+    objects: Objects<Head>,
+  ) {
     this.#scope = scope;
     this.#objects = objects;
     this.#head = objects.get(HEAD);
@@ -70,7 +73,7 @@ export class Feed {
   read(place: Place, before: number | null): Promise<Read> {
     return this.#reads.run(async () => {
       const heard = this.#heard;
-      return [await this.#head.read(place, before), heard];
+      return [await this.#head.read(place, before, this.#scope.id), heard];
     });
   }
 

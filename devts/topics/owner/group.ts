@@ -85,8 +85,8 @@ export class Group {
   readonly #window: Window;
   readonly #leases = new Map<string, Lease>();
   readonly #predecessors: Predecessors;
-  /** The workers with room that have found nothing, the longest waiting first. */
-  readonly #idle = new Set<string>();
+  /** The workers with room that have found nothing, and their nodes. The longest waiting is first. */
+  readonly #idle = new Map<string, Report["node"]>();
   #error: string;
   #isBlocking: boolean;
   /** At first, the row may list messages that are lost. */
@@ -221,18 +221,18 @@ export class Group {
   }
 
   /** Returns the worker to wake: the one that has waited longest, of those that may find a message. */
-  wakeOne(): string | undefined {
+  wakeOne(): Pick<Report, "worker" | "node"> | undefined {
     const { ready, suspects, canFill } = this.#window;
     if (this.isPaused || this.isStopping) return;
     const isForAll = ready.size > 0 || canFill;
     if (!isForAll && suspects.size === 0) return;
     const now = this.#context.now();
-    for (const name of this.#idle) {
+    for (const [name, node] of this.#idle) {
       const lease = this.#leases.get(name);
       if (!isForAll && lease && !this.#suspectFor(lease, now)) continue;
       this.#idle.delete(name);
       this.#usedAt = now;
-      return name;
+      return { worker: name, node };
     }
   }
 
@@ -372,9 +372,9 @@ export class Group {
   }
 
   /** Returns the entries that a worker gets, and whether it should ask again. */
-  #deal(lease: Lease, { want, slots }: Report): [Entry[], boolean] {
+  #deal(lease: Lease, { want, slots, node }: Report): [Entry[], boolean] {
     if (this.isPaused || this.isStopping) {
-      if (this.#idle.size < MAX_IDLE) this.#idle.add(lease.name);
+      if (this.#idle.size < MAX_IDLE) this.#idle.set(lease.name, node);
       return [[], false];
     }
     const window = this.#window;
@@ -406,7 +406,7 @@ export class Group {
     const isMore = isHungry && (room < 0 || window.canFill);
     this.#idle.delete(lease.name);
     if (isHungry && !isMore && this.#idle.size < MAX_IDLE) {
-      this.#idle.add(lease.name);
+      this.#idle.set(lease.name, node);
     }
     return [given, isMore];
   }

@@ -3,12 +3,16 @@
  * which passes the wake on if work is left. If that one stays silent, all wake.
  */
 import type { Clock } from "@devts/routing";
+import type { Report } from "../messages.ts";
 import type { Consumers } from "./consumers.ts";
 import type { Group } from "./group.ts";
 
 /** Time that a worker has to answer a wake, in ms. */
 const PATIENCE = 500;
-const NOBODY: readonly string[] = [];
+const NOBODY: readonly Woken[] = [];
+
+/** A worker that is woken. */
+export type Woken = Pick<Report, "worker" | "node">;
 
 /** The dependencies of {@linkcode Wakes}. */
 export interface WakesContext {
@@ -45,7 +49,7 @@ export class Wakes {
   }
 
   /** Returns the workers to wake now; `null` for all. */
-  take(): readonly string[] | null {
+  take(): readonly Woken[] | null {
     const { consumers, clock } = this.#context;
     if (this.#isAllDue) {
       this.#isAllDue = false;
@@ -53,15 +57,15 @@ export class Wakes {
       for (const { group } of consumers.values()) group?.wakeAll();
       return null;
     }
-    let names = NOBODY;
+    let all = NOBODY;
     for (const { group } of consumers.values()) {
-      const worker = group && !this.#woken.has(group) && group.wakeOne();
-      if (!worker) continue;
-      this.#woken.set(group, [worker, clock.now()]);
-      names = [...names, worker];
+      const woken = group && !this.#woken.has(group) && group.wakeOne();
+      if (!woken) continue;
+      this.#woken.set(group, [woken.worker, clock.now()]);
+      all = [...all, woken];
     }
     this.#checkLater();
-    return names;
+    return all;
   }
 
   #checkLater(): void {

@@ -1,9 +1,13 @@
 /**
- * Nodes with jobs or messages send heartbeats to all nodes that store the queue or topic, as any of these may own it
- * next. They show which workers answer now, and which process a node of 0.5.0 is.
+ * Nodes with jobs or messages send heartbeats to the owner of the queue or topic. They show which workers answer now.
  *
- * The workers of each feature are a **part** of their process. The heartbeats of one moment travel as one event that
- * lists their parts. So a feature that has closed gets no jobs just because its process lives.
+ * The workers of each feature are a **part** of their process. The heartbeats of one moment for a node travel as one
+ * event that lists their parts. So a feature that has closed gets no jobs just because its process lives.
+ *
+ * Any node may report that a process has exited: see `node/processes/`. So the heartbeats go to all nodes
+ *
+ * - from a guest, whose process they would not know otherwise;
+ * - while this node lacks a link to a server, which would take the end of that link for an exit.
  */
 import type { Scope } from "@devts/node";
 import {
@@ -26,6 +30,13 @@ interface SharedEvents {
   working(names: string[]): void;
 }
 
+/** An own heartbeat that is about to be sent. */
+interface Beat {
+  readonly part: string;
+  readonly feature: Scope<HeartbeatEvents>;
+  readonly owner: string;
+}
+
 /** Maximum number of parts of a node that are remembered. The others have to ask for their jobs. */
 const MAX_PARTS = 4_096;
 /** Maximum number of parts in an event, and length of a name. */
@@ -40,13 +51,19 @@ const FRESH = 1_500;
 export class Heartbeats {
   readonly #scope: Scope<HeartbeatEvents>;
   readonly #self: string;
+  readonly #owner: () => string;
   readonly #shared: SharedHeartbeats;
   /** Time of the last own heartbeat. */
   #sent = -Infinity;
 
-  /** `self` names this process. */
-  constructor(scope: Scope<HeartbeatEvents>, self: string) {
+  /** `self` names this process, and `owner` returns the node that owns the feature. */
+  constructor(
+    scope: Scope<HeartbeatEvents>,
+    self: string,
+    owner: () => string,
+  ) {
     this.#scope = scope;
+    this.#owner = owner;
     this.#self = self;
     this.#shared = internalsOf(scope).node.shared(create, "devts.heartbeats");
   }
@@ -64,7 +81,11 @@ export class Heartbeats {
     const now = this.#scope.clock.now();
     if (now - this.#sent < INTERVAL) return;
     this.#sent = now;
-    this.#shared.send(this.#self, this.#scope);
+    this.#shared.send({
+      part: this.#self,
+      feature: this.#scope,
+      owner: this.#owner(),
+    });
   }
 
   /** Returns true if a process is this one, or has just sent a heartbeat. */
@@ -85,8 +106,7 @@ class SharedHeartbeats {
   readonly #scope: Scope<SharedEvents>;
   /** For each member, the time of the last heartbeat of each part, in ms. */
   readonly #beats = new Map<string, Map<string, number>>();
-  /** The own parts whose heartbeats are about to be sent, with their features. */
-  readonly #due = new Map<string, Scope<HeartbeatEvents>>();
+  readonly #due: Beat[] = [];
   #processes: Pick<Processes, "heard"> | null = null;
 
   constructor(scope: Scope<SharedEvents>) {
@@ -122,31 +142,47 @@ class SharedHeartbeats {
     return this.#beats.get(node)?.get(part) ?? -Infinity;
   }
 
-  send(part: string, feature: Scope<HeartbeatEvents>): void {
-    if (this.#due.size === 0) queueMicrotask(() => this.#flush());
-    if (this.#due.set(part, feature).size >= MAX_LISTED) this.#flush();
+  send(beat: Beat): void {
+    if (this.#due.length === 0) queueMicrotask(() => this.#flush());
+    if (this.#due.push(beat) >= MAX_LISTED) this.#flush();
   }
 
-  /** Ignores failures: without heartbeats, the lease still frees the jobs. */
   #flush(): void {
-    const parts = [...this.#due.keys()];
-    if (parts.length > 1 && this.#mayShare) {
-      const process = processOf(parts[0] ?? "");
-      const rests = parts.map((part) => part.slice(process.length));
-      this.#scope.emit("working", [process, ...rests]).catch(() => {});
-    } else {
-      for (const [part, feature] of this.#due) {
-        if (!feature.signal.aborted) {
-          feature.emit("working", part).catch(() => {});
-        }
-      }
+    const beats = this.#due.splice(0);
+    const isGuest = internalsOf(this.#scope).node.isGuest();
+    // A guest has rights to single features.
+    if (isGuest) return beats.forEach((beat) => this.#sendTo(null, [beat]));
+    if (!this.#isLinkedToAll) return this.#sendTo(null, beats);
+    for (const [owner, some] of Map.groupBy(beats, ({ owner }) => owner)) {
+      if (this.#scope.members.has(owner)) this.#sendTo(owner, some);
     }
-    this.#due.clear();
   }
 
-  /** `false` for a guest, which has rights to single features. */
-  get #mayShare(): boolean {
-    const scope = this.#scope;
-    return !scope.signal.aborted && !internalsOf(scope).node.isGuest();
+  /** Sends one event to a node, or to all. Ignores failures: without heartbeats, the lease still frees the jobs. */
+  #sendTo(node: string | null, beats: readonly Beat[]): void {
+    const open = beats.filter(({ feature }) => !feature.signal.aborted);
+    if (!open[0] || this.#scope.signal.aborted) return;
+    const { part, feature } = open[0];
+    const process = processOf(part);
+    const names = [
+      process,
+      ...open.map(({ part }) => part.slice(process.length)),
+    ];
+    const sent = open.length > 1
+      ? node
+        ? this.#scope.send(node, "working", names)
+        : this.#scope.emit("working", names)
+      : node
+      ? feature.send(node, "working", part)
+      : feature.emit("working", part);
+    sent.catch(() => {});
+  }
+
+  get #isLinkedToAll(): boolean {
+    const internals = internalsOf(this.#scope);
+    return internals.node.isLinkedByRouter ||
+      this.#scope.members.keys().every((id) =>
+        internals.node.hasLink(id) || internals.isGuest(id)
+      );
   }
 }

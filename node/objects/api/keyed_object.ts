@@ -39,7 +39,8 @@ export interface ObjectContext {
   readonly signal: AbortSignal;
   readonly drainSignal: AbortSignal;
   readonly alarm: number | null;
-  emit(event: unknown): void;
+  /** With `isFor`, only the watchers on the nodes that it chooses get the event. Positions then differ between nodes. */
+  emit(event: unknown, isFor?: (node: string) => boolean): void;
   publish(args: readonly unknown[]): void;
   /** Adds items to the outbox, even if that is full. */
   post(items: readonly Item[]): void;

@@ -14,6 +14,8 @@ export interface InternalObjects<T extends KeyedObject<never>>
   readonly awaitsDeploy: boolean;
   /** `true` while this node knows of a freeze. */
   readonly isFrozen: boolean;
+  /** Returns the node that owns a key, as far as this one knows; "" if there is none. */
+  ownerOf(key: string): string;
   /** As `find`. A database also reads one row of each result, in the same statement. */
   findAndPeek(
     where: Where,

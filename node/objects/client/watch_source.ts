@@ -8,7 +8,7 @@ import { RESUME } from "../wire/object_messages.ts";
 /** The property of objects that holds their source. It is global, as bundlers may load two copies of devts. */
 export const WATCH_SOURCE: unique symbol = Symbol.for("devts.watchSource");
 
-/** The owner that an event is from, and its number. All nodes see the same positions. */
+/** The owner that an event is from, and its number. All nodes see the same positions of a key of the application. */
 export interface Position {
   /** The epoch of the owner. */
   readonly epoch: number;

@@ -48,7 +48,7 @@ import {
 import { VALUE } from "../wire/call_messages.ts";
 import type { NameOf } from "../api/counters.ts";
 import type { Exchange, ExchangeEvents } from "../peers/exchange.ts";
-import type { ObjectEvent } from "../owner/commits.ts";
+import type { NodeChoice, ObjectEvent, Recipients } from "../owner/commits.ts";
 import { CHECK, EventCounts, NOTHING } from "./event_counts.ts";
 import type { OwnerMonitor } from "./owner_monitor.ts";
 import type { Position, PositionHandler } from "./watch_source.ts";
@@ -123,7 +123,7 @@ interface ReceivedEvents {
 /** The nodes that watch a key of this node. */
 interface Audience {
   readonly partition: number;
-  /** The number of the last event before the first watcher of each node came. */
+  /** The number of the last event for each node. It falls behind `last` with each event that the node does not get. */
   readonly nodes: Map<string, number>;
   last: number;
 }
@@ -269,19 +269,26 @@ export class Watches {
     return this.#audiences.has(key);
   }
 
-  /** Returns the number of a new event of a key, or `null` if nobody watches it. */
-  numberEvent(key: string): number | null {
+  /** Numbers a new event of a key for each node that gets it, so that none sees a gap. Returns `null` if there are none. */
+  numberEvent(key: string, isFor?: NodeChoice): Recipients | null {
     const audience = this.#audiences.get(key);
-    return audience ? ++audience.last : null;
+    if (!audience) return null;
+    audience.last++;
+    const to: [string, number][] = [];
+    for (const [node, n] of audience.nodes) {
+      if (isFor && !isFor(node)) continue;
+      audience.nodes.set(node, n + 1);
+      to.push([node, n + 1]);
+    }
+    return to.length > 0 ? to : null;
   }
 
   /** Sends events to the nodes that watch a key. */
   publish(key: string, epoch: number, events: readonly ObjectEvent[]): void {
     const { exchange, scope } = this.#context;
-    for (const [node, from] of this.#audiences.get(key)?.nodes ?? []) {
-      for (const [n, data] of events) {
-        // The states of all its watchers show the earlier ones.
-        if (n <= from) continue;
+    for (const [recipients, data] of events) {
+      for (const [node, n] of recipients) {
+        if (!this.#audiences.get(key)?.nodes.has(node)) continue;
         if (node === scope.id) {
           this.#event(key, epoch, n, data, node);
           continue;
@@ -350,9 +357,8 @@ export class Watches {
         audience = { partition, nodes: new Map(), last: this.#lastEvent };
         this.#audiences.set(key, audience);
       }
-      const n = audience.last;
-      // Its other watchers wait for events that are not committed yet.
-      if (!audience.nodes.has(node)) audience.nodes.set(node, n);
+      const n = audience.nodes.get(node) ?? audience.last;
+      audience.nodes.set(node, n);
       before = { ...sent, n };
       return true;
     };

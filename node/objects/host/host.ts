@@ -389,7 +389,7 @@ export class ObjectHost implements TableFollower {
       },
       ticks: this.#ownership?.ticks ?? { now: clock.now() },
       hosts,
-      numberEvent: (key) => watches.numberEvent(key),
+      numberEvent: (key, isFor) => watches.numberEvent(key, isFor),
       isDraining: () => this.#isDraining,
       senderOf: (target) => senderOf(scope, target),
       instance: this.#instance,
@@ -410,8 +410,8 @@ export class ObjectHost implements TableFollower {
         ? {
           has: (key) => followers.isWatched(key),
           send(key, page): void {
-            const n = followers.numberEvent(key);
-            if (n !== null) followers.publish(key, epoch, [[n, page]]);
+            const to = followers.numberEvent(key);
+            if (to) followers.publish(key, epoch, [[to, page]]);
           },
         }
         : undefined,

@@ -37,8 +37,12 @@ import type { UndoLog } from "./store/undo_log.ts";
 /** Interval at which calls that wait for a commit check whether it can still come, in ms. */
 const MAJORITY_CHECK = 500;
 
-/** An event with its number among those of the key. */
-export type ObjectEvent = readonly [n: number, data: Uint8Array];
+/** Returns true if the watchers on a node get an event. */
+export type NodeChoice = (node: string) => boolean;
+/** The nodes that get an event, each with its number among the events of the key for that node. */
+export type Recipients = readonly (readonly [node: string, n: number])[];
+/** An event that waits for its commit. */
+export type ObjectEvent = readonly [to: Recipients, data: Uint8Array];
 
 /** The object, as its commits use it. */
 export interface CommittedObject {
@@ -59,8 +63,8 @@ export interface CommittedObject {
 export interface CommitsContext {
   readonly clock: Clock;
   readonly quorum: Quorum;
-  /** Returns the number of an event, or `null` if nobody watches the key. */
-  numberEvent(key: string): number | null;
+  /** Numbers an event for the nodes that get it. Returns `null` if there are none. */
+  numberEvent(key: string, isFor?: NodeChoice): Recipients | null;
   /** Sends events to the watchers of a key. */
   sendEvents(key: string, events: readonly ObjectEvent[]): void;
 }
@@ -127,14 +131,14 @@ export class Commits {
   }
 
   /** Sends an event once the changes before it are committed. */
-  emit(data: Uint8Array): void {
+  emit(data: Uint8Array, isFor?: NodeChoice): void {
     // Watchers would take the number of an undone event for a gap.
     this.#object.store.undo.whenKept(() => {
-      const n = this.#context.numberEvent(this.#object.key);
-      if (n === null || this.#object.isGone) return;
+      const to = this.#context.numberEvent(this.#object.key, isFor);
+      if (to === null || this.#object.isGone) return;
       this.#emitted++;
-      if (this.#events) this.#events.push([n, data]);
-      else this.#sendEvents(this.#events = [[n, data]]);
+      if (this.#events) this.#events.push([to, data]);
+      else this.#sendEvents(this.#events = [[to, data]]);
     });
   }
 
