@@ -1,7 +1,12 @@
 /** Labels behave the same in memory, on SQLite and on PostgreSQL. */
-import { assert, assertEquals, assertRejects } from "@std/assert";
+import { assert, assertEquals, assertRejects, fail } from "@std/assert";
+import pg from "pg";
 import { createNode } from "@devts/devts";
-import { memoryStorage, type Storage } from "@devts/devts/storage";
+import {
+  memoryStorage,
+  type Storage,
+  type StoredTable,
+} from "@devts/devts/storage";
 import { sqlite } from "@devts/devts/storage/sqlite";
 import {
   KeyedObject,
@@ -13,8 +18,16 @@ import {
   type Where,
 } from "@devts/node/objects";
 import { LabelClient } from "@devts/node/objects/internal";
+import { encodeRow, termOf } from "../../node/objects/labels/row.ts";
+import {
+  entriesOf,
+  labelKey,
+} from "../../node/objects/replica/label_entries.ts";
+import { idOf } from "../../node/objects/replica/rows.ts";
 import { eventually, Log } from "../../node/tests/_support.ts";
 import { TestDatabase } from "./_database.ts";
+import { operationsIn } from "./_operations.ts";
+import { POSTGRES_BIN } from "./_server.ts";
 import { postgres } from "./mod.ts";
 
 class Order extends KeyedObject {
@@ -295,6 +308,107 @@ Deno.test("labels on PostgreSQL", async (test) => {
   );
   assertEquals(
     await database.sql("select from devts.label_entries where key = 'o0'"),
+    [],
+  );
+});
+
+Deno.test(
+  "a search on PostgreSQL is one statement if a fifth of the entries match",
+  {
+    ignore: POSTGRES_BIN === undefined,
+  },
+  async () => {
+    await using database = await TestDatabase.start();
+    await using stack = new AsyncDisposableStack();
+    const pool = stack.adopt(
+      new pg.Pool({ connectionString: String(database.source) }),
+      (pool) => pool.end(),
+    );
+    const steps: [size: number, rows: number][] = [];
+    const query = (text: string, values: string[] = []): Promise<unknown> => {
+      for (const [name, args] of operationsIn(values)) {
+        if (name !== "find_labels") continue;
+        const { terms, size, rows } = JSON.parse(args);
+        if (terms.length > 1) steps.push([size, rows]);
+      }
+      return pool.query(text, values);
+    };
+    await using node = createNode({
+      cluster: "shop",
+      storage: postgres({ query }),
+      logLevel: "none",
+    });
+    const orders = node.use("orders", objects(Order, OPTIONS));
+    await node.start({ listen: "tcp://127.0.0.1:0" });
+    await Promise.all(
+      Array.from({ length: 300 }, (_, n) =>
+        orders.get(`${n}`).put(
+          JSON.stringify({ a: n % 2, b: n % 2, c: n % 5, d: n % 6, $time: n }),
+        )),
+    );
+    const stepsOf = async (where: Where, limit: number): Promise<unknown> => {
+      // The first search may repeat a step, as it meets a new table.
+      await orders.find(where, { limit });
+      steps.length = 0;
+      await orders.find(where, { limit });
+      return steps;
+    };
+    assertEquals(await stepsOf({ c: 0, d: 0 }, 4), [[25, 5]]);
+    // The limits are checked where a step ends: as on disks, after 2 + 8, 32 and 128 further entries.
+    assertEquals(await stepsOf({ a: 0, b: 1 }, 1), [[10, 2], [32, 2], [
+      128,
+      2,
+    ]]);
+  },
+);
+
+Deno.test("outdated entries of a SQLite replica do not make a search skip too many keys", async () => {
+  await using stack = new AsyncDisposableStack();
+  const folder = stack.adopt(
+    await Deno.makeTempDir(),
+    (path) => Deno.remove(path, { recursive: true }),
+  );
+  const logger = new Log();
+  const voters = ["a", "b", "c"];
+  const tables: StoredTable[] = [];
+  const seeds: string[] = [];
+  const servers = [];
+  for (const id of voters) {
+    const storage = sqlite(`${folder}/${id}.db`);
+    const open = storage.open.bind(storage);
+    storage.open = async (options) => {
+      const table = await open(options);
+      if (options.name === "orders") tables.push(table);
+      return table;
+    };
+    const node = stack.use(
+      createNode({ cluster: "shop", id, voters, storage, logger }),
+    );
+    servers.push({ node, orders: node.use("orders", objects(Order, OPTIONS)) });
+    seeds.push(await node.listen("tcp://127.0.0.1:0"));
+  }
+  await Promise.all(servers.map(({ node }) => node.start({ join: seeds })));
+  const [{ orders } = fail()] = servers;
+  const labels = { a: 1, b: 1 };
+  for (const [key, $time] of [["new", 900], ["old", 1]] as const) {
+    await orders.get(key).put(JSON.stringify({ ...labels, $time }));
+  }
+  // Each replica has missed the erasure of other keys, so any majority reports some.
+  const terms = [termOf(["a"], labels), termOf(["b"], labels)];
+  await eventually(() => tables.length === voters.length);
+  for (const [n, table] of tables.entries()) {
+    const entries = Array.from({ length: 60 }, (_, i) =>
+      entriesOf(
+        labelKey(idOf(0, `erased ${n} ${i}`)),
+        encodeRow({ time: 2 + i, labels, terms }),
+      ));
+    await table.commit(
+      entries.flat().map((key) => ({ key, value: new Uint8Array(0) })),
+    );
+  }
+  assertEquals(await keysOf(orders, labels, 1), ["new", "old"]);
+  assertEquals(
+    logger.of("warn").filter((line) => line.includes("indexes")),
     [],
   );
 });

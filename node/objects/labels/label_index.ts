@@ -64,6 +64,8 @@ export interface LabelMatches {
 export interface LabelIndex {
   /** Matches its positions. */
   readonly position: RegExp;
+  /** `true` if it has no outdated entries, and a step stops intersecting at `rows` matches. A larger step then costs little. */
+  readonly isLazy?: boolean;
   /** Makes the storage index the rows that are written from now on. */
   open?(): Promise<unknown>;
   /** A database also returns the row `peek` of each match. Other storages ignore it. */
