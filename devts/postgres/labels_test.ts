@@ -354,7 +354,7 @@ Deno.test(
       return steps;
     };
     assertEquals(await stepsOf({ c: 0, d: 0 }, 4), [[25, 5]]);
-    // The limits are checked where a step ends: as on disks, after 2 + 8, 32 and 128 further entries.
+    // The limits are checked where a step ends: as on disks, after 2 + 8 entries, and after 32 more.
     assertEquals(await stepsOf({ a: 0, b: 1 }, 1), [[10, 2], [32, 2], [
       128,
       2,
