@@ -5,7 +5,7 @@ import { startPeer } from "../peers/program.ts";
 import { residentOf, wakeUpsOf } from "../processes.ts";
 import { pause } from "../serve.ts";
 import { countStatements, type Database, startDatabase } from "./database.ts";
-import { CONCURRENCY, singleJobs } from "./job_works.ts";
+import { singleJobs } from "./job_works.ts";
 import { cpuTimes } from "./measure.ts";
 import { askAll, timed } from "./servers.ts";
 import { argsOfStorage, flagsOf, PREVIOUS } from "./setups.ts";
@@ -196,8 +196,6 @@ function startServers(
   return Promise.all(Array.from({ length }, async () => {
     const server = stack.use(startPeer("apps_devts.ts", ...flags));
     await server.ask("open", { ...argsOfStorage(url), features: "many" });
-    await server.ask("queue", { name: QUEUE });
-    await server.ask("work", { concurrency: CONCURRENCY, duration: 0 });
     return server;
   }));
 }

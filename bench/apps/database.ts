@@ -30,6 +30,8 @@ export async function startDatabase(
   const { url, pid, port } = stack.use(
     await Postgres.start({
       fsync: "on",
+      // Ten servers with a pool each.
+      "max_connections": "200",
       "shared_preload_libraries": "pg_stat_statements",
     }),
   );

@@ -7,12 +7,11 @@ import {
   latency,
   oneByOne,
   type Servers,
+  sumOf,
   timed,
 } from "./servers.ts";
 import { DURABLE, type Run, type Work } from "./work.ts";
 
-/** Number of jobs that each server processes at a time. */
-export const CONCURRENCY = 24;
 /** Time for all jobs of a turn, in ms. */
 const PATIENCE = 120_000;
 /** Size of a backlog. A queue of devts that keeps it for 10 s turns long, as it does at once with the next size. */
@@ -96,13 +95,13 @@ function backlog(
     warmUp: 2 * BACKLOG,
     size: BACKLOG,
     async prepare({ servers, postgres }) {
-      await choose(servers, name);
+      await choose(servers, name, duration);
       return async (count) => {
         await servers[0]?.ask("backlog", { count });
         // With the statistics of an empty table, a plan may read the whole backlog for each batch.
         if (postgres) await sql(postgres.url, "analyze");
         await using workers = new AsyncDisposableStack();
-        await work(servers, workers, duration);
+        await work(servers, workers);
         await processed(servers, count);
         const times = (await askAll(servers, "busy")).map((answer) =>
           answer.number("time")
@@ -113,35 +112,40 @@ function backlog(
   };
 }
 
-/** Opens the queue of the next commands. */
-async function choose(servers: Servers, name: string): Promise<void> {
+/** Opens the queue of the next commands, whose jobs take `duration` ms. */
+async function choose(
+  servers: Servers,
+  name: string,
+  duration = 0,
+): Promise<void> {
+  const args = { name, duration };
   // The first creates the schema of an alternative. devts waits for a majority of its voters.
-  const first = servers[0]?.ask("queue", { name });
+  const first = servers[0]?.ask("queue", args);
   await Promise.race([first, pause(1_000)]);
-  await Promise.all([first, askAll(servers.slice(1), "queue", { name })]);
+  await Promise.all([first, askAll(servers.slice(1), "queue", args)]);
 }
 
 /** Starts a worker on each server. They stop with the stack. */
 async function work(
   servers: Servers,
   stack: AsyncDisposableStack,
-  duration = 0,
 ): Promise<void> {
-  await askAll(servers, "work", { concurrency: CONCURRENCY, duration });
+  await askAll(servers, "work");
   stack.defer(async () => void await askAll(servers, "stop"));
 }
 
 /** Resolves once this number of jobs has run, and their completion is committed. */
-async function processed(servers: Servers, count: number): Promise<void> {
+export async function processed(
+  servers: Servers,
+  count: number,
+): Promise<void> {
   let done = 0;
   for (
     const end = performance.now() + PATIENCE;
     done < count && performance.now() < end;
   ) {
     await pause(10);
-    for (const answer of await askAll(servers, "processed")) {
-      done += answer.number("count");
-    }
+    done += await sumOf(servers, "processed");
   }
   if (done !== count) throw new Error(`${done} jobs ran instead of ${count}`);
   await servers[0]?.ask("empty");

@@ -53,14 +53,19 @@ export async function measure(
   const each = async (
     step: (entrant: typeof entrants[number]) => Promise<unknown>,
     order = entrants,
+    isTogether = work.isQuiet,
   ): Promise<void> => {
-    if (work.isQuiet) await Promise.all(order.map(step));
+    if (isTogether) await Promise.all(order.map(step));
     else for (const entrant of order) await step(entrant);
   };
   if (work.settles) await pause(SETTLE * Math.min(1, plan.seconds));
   // The warm-up has turns too, as a process that has waited for all others is cold again.
   while (entrants.some(({ warmUp }) => !warmUp.isDone)) {
-    await each(({ warmUp }) => warmUp.next());
+    await each(
+      ({ warmUp }) => warmUp.next(),
+      entrants,
+      work.isQuiet === true && !work.isSteady,
+    );
   }
   // CPU time also counts between a setup's turns, so that work which it defers is included.
   const before = entrants.map(({ running }) => cpuTimes(running));
@@ -77,11 +82,12 @@ export async function measure(
   return entrants.map(({ setup, running, done, warmUp }, i) => {
     const { count } = warmUp;
     // A single caller defers little, and the idle time between its turns would weigh too much.
-    const times = work.figure === "latency" || running.servers.length === 0
-      ? [0, 1].map((at) =>
-        done.reduce((sum, { cpu }) => sum + (cpu?.[at] ?? NaN), 0)
-      )
-      : cpuSince(before[i] ?? [], running);
+    const times =
+      work.figure === "latency" || work.isSteady || running.servers.length === 0
+        ? [0, 1].map((at) =>
+          done.reduce((sum, { cpu }) => sum + (cpu?.[at] ?? NaN), 0)
+        )
+        : cpuSince(before[i] ?? [], running);
     const [servers = NaN, databases = NaN] = times
       .map((time) => 1_000 * time / (count * turns));
     return {
@@ -97,7 +103,8 @@ export async function measure(
   });
 }
 
-function cpuSince(start: readonly number[], running: Running): number[] {
+/** Returns the CPU times since an earlier result of {@linkcode cpuTimes}. */
+export function cpuSince(start: readonly number[], running: Running): number[] {
   return cpuTimes(running).map((time, at) => time - (start[at] ?? NaN));
 }
 

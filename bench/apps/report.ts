@@ -15,6 +15,10 @@ export interface Table {
 
 /** The notes that a reader needs to compare the rows of a group. */
 const REMARKS: Readonly<Partial<Record<Group, string>>> = {
+  steady:
+    `Empty jobs are added one by one, evenly spread over time, servers and queues. CPU time includes all idle and periodic
+work. graphile-worker has twenty tasks. Three servers warm up once, for all their rows. "messages" are those between the
+servers, without the heartbeats of their connections.`,
   application:
     `20 queues, 10 topics, 10 workflows and 5 classes. Each server has a worker for each queue and topic.
 "4 features" are one of each kind. graphile-worker has twenty tasks, and nothing else. For a minute after their last job,

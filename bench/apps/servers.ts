@@ -27,6 +27,12 @@ export function askAll(
   return Promise.all(servers.map((server) => server.ask(verb, args)));
 }
 
+/** Sends a command to all servers, and resolves to the sum of their counts. */
+export async function sumOf(servers: Servers, verb: string): Promise<number> {
+  return (await askAll(servers, verb))
+    .reduce((sum, answer) => sum + answer.number("count"), 0);
+}
+
 /** Returns the share of server `i`. The shares add up to `total`. */
 export function shareOf(total: number, i: number, { length }: Servers): number {
   return Math.floor((total + i) / length);
@@ -81,10 +87,7 @@ export async function latency(servers: Servers): Promise<Turn> {
 
 /** Throws unless the system has stored exactly the writes that the servers have made. */
 export async function checkWrites(servers: Servers): Promise<void> {
-  const written = (await askAll(servers, "written")).reduce(
-    (sum, answer) => sum + answer.number("count"),
-    0,
-  );
+  const written = await sumOf(servers, "written");
   const stored = (await servers[0]?.ask("stored"))?.number("count");
   if (stored !== written) {
     throw new Error(`${stored} writes are stored instead of ${written}`);

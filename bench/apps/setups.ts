@@ -20,6 +20,7 @@ import { freePort } from "../../tools/_ports.ts";
 
 /** The groups of setups with equal durability, and their titles. */
 export const GROUPS = {
+  steady: "Steady loads on 20 queues, on PostgreSQL",
   application: "An application of 45 features, three servers on PostgreSQL",
   postgres: "Three servers on PostgreSQL",
   distant: "Three servers, with PostgreSQL 1 ms away",
@@ -86,6 +87,8 @@ const WORKFLOWS = [
 
 /** All setups. The first one that runs a workload is devts. */
 export const SETUPS: readonly Setup[] = [
+  ...steady(3, ["steady-500", "steady-50", "steady-5"]),
+  ...steady(10, ["steady-ten"]),
   {
     group: "application",
     name: "devts",
@@ -257,6 +260,16 @@ const TABLES = `create table counters (key text primary key, count bigint);
   create index on orders (seller, created);
   create index on orders (state, created)`;
 
+/** Returns setups of `count` servers that have only the 20 queues. */
+function steady(count: number, only: readonly string[]): Setup[] {
+  const args = { features: "queues" };
+  return Object.entries({
+    devts: devtsOnPostgres({ args, count }),
+    "graphile-worker": onPostgres("graphile-worker", false, count),
+    [`devts ${PREVIOUS}`]: devtsOnPostgres({ args, count, release: PREVIOUS }),
+  }).map(([name, start]) => ({ group: "steady", name, start, only }));
+}
+
 /** For workloads that start and kill their own processes. */
 function nothing(): Promise<Running> {
   return Promise.resolve({ servers: [], databases: [] });
@@ -291,7 +304,8 @@ export async function flagsOf(release: Release | undefined): Promise<string[]> {
 }
 
 function devtsOnPostgres(
-  { isDistant, args, release }: {
+  { isDistant, args, release, count = 3 }: {
+    count?: number;
     isDistant?: boolean;
     args?: Named;
     release?: Release;
@@ -302,7 +316,7 @@ function devtsOnPostgres(
     const servers = await open(
       stack,
       "apps_devts.ts",
-      3,
+      count,
       () => ({ ...argsOfStorage(postgres.url), ...args }),
       ...await flagsOf(release),
     );
@@ -336,7 +350,7 @@ function redis(
 }
 
 /** `variant` names the package for jobs, or is "transaction" for counters that are read and then written. */
-function onPostgres(variant: string, isDistant = false): Start {
+function onPostgres(variant: string, isDistant = false, count = 3): Start {
   return async (stack) => {
     const postgres = await startDatabase(stack, isDistant);
     const { url, pid } = postgres;
@@ -344,7 +358,7 @@ function onPostgres(variant: string, isDistant = false): Start {
     const servers = await open(
       stack,
       "apps_postgres.ts",
-      3,
+      count,
       () => ({ url, variant }),
     );
     return { servers, databases: [pid], postgres };

@@ -51,7 +51,7 @@ export class WarmUp {
       : Infinity;
     const count = this.#work.size ?? Math.min(this.#most, fits);
     const begin = performance.now();
-    const { time = NaN } = await this.#run(count);
+    const { time = NaN } = await this.#run(count, true);
     this.#rate = 1_000 * count / time;
     this.time += performance.now() - begin;
     this.#partsLeft--;

@@ -12,13 +12,13 @@ export interface Turn {
   readonly latency?: number;
   /** Statements that the database gets for one operation. */
   readonly statements?: number;
-  /** CPU time of the servers and of the database, in ms. A turn that starts its own processes returns it. */
+  /** CPU time of the servers and of the database, in ms. A turn returns it if it starts its own processes, or measures only a part of its time. */
   readonly cpu?: readonly number[];
   readonly note?: string;
 }
 
 /** Runs `count` operations. */
-export type Run = (count: number) => Promise<Turn>;
+export type Run = (count: number, isWarmUp?: boolean) => Promise<Turn>;
 
 export interface Work {
   readonly name: string;
@@ -38,6 +38,8 @@ export interface Work {
   readonly settles?: boolean;
   /** `true` if all setups run at the same time, as they mostly wait. */
   readonly isQuiet?: boolean;
+  /** `true` if only the CPU time that its turns return counts. Its warm-up is busy, so the setups always take turns there. */
+  readonly isSteady?: boolean;
   /** Opens the feature, and starts its clients. They end with the stack, which may also check the results. */
   prepare(
     running: Running,

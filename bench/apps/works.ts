@@ -6,6 +6,7 @@ import { FAULT_WORKS } from "./fault_works.ts";
 import { FIND_WORKS } from "./find_works.ts";
 import { JOB_WORKS } from "./job_works.ts";
 import { ONCE_WORKS } from "./once_works.ts";
+import { STEADY_WORKS } from "./steady_works.ts";
 import { TOPIC_WORKS } from "./topic_works.ts";
 import { WEB_WORKS } from "./web_works.ts";
 import type { Work } from "./work.ts";
@@ -13,6 +14,7 @@ import { WORKFLOW_WORKS } from "./workflow_works.ts";
 
 /** All workloads, in the order in which the servers of a setup run them. */
 export const WORKS: readonly Work[] = [
+  ...STEADY_WORKS,
   ...APPLICATION_WORKS,
   QUIET,
   ...COUNTER_WORKS,

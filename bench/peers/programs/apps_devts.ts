@@ -13,24 +13,31 @@ import { quiet } from "../../serve.ts";
 import { Application } from "./apps_features.ts";
 import { HISTORY } from "./apps_chat.ts";
 import type { Order } from "./apps_orders.ts";
-import { type Backend, portOf, serveApps } from "./apps_server.ts";
-import { load } from "./built.ts";
+import {
+  type Backend,
+  CONCURRENCY,
+  type Handler,
+  portOf,
+  serveApps,
+} from "./apps_server.ts";
+import { DEFAULTS, load } from "./built.ts";
 import { fail } from "./role.ts";
 
 type Main = typeof import("@devts/devts");
-type Objects = typeof import("@devts/devts/objects");
+type Define = typeof import("@devts/devts/define");
 type Storage = typeof import("@devts/devts/storage");
 type Sqlite = typeof import("@devts/devts/storage/sqlite");
 type Postgres = typeof import("@devts/devts/storage/postgres");
 
 const { createNode } = await load<Main>("mod");
-const { KeyedObject, objects } = await load<Objects>("objects");
+const { define, DefinedObject, mount } = await load<Define>("define");
 const { memoryStorage } = await load<Storage>("storage");
 const { sqlite } = await load<Sqlite>("storage/sqlite");
 const { postgres } = await load<Postgres>("storage/postgres");
 
 let node: Node;
 let application: Application;
+let handler: Handler;
 
 async function ready<T extends { readonly ready: Promise<void> }>(
   behaviour: T,
@@ -40,7 +47,8 @@ async function ready<T extends { readonly ready: Promise<void> }>(
 }
 
 const backend: Backend = {
-  async open(args) {
+  async open(args, runJob) {
+    handler = runJob;
     const place = args.text("storage");
     const storage = place === "memory"
       ? memoryStorage()
@@ -52,6 +60,7 @@ const backend: Backend = {
     const voters = words("voters");
     node = createNode({
       cluster: "bench",
+      ...DEFAULTS,
       logger: quiet,
       storage,
       ...voters.length > 0 && { id: args.text("id"), voters },
@@ -59,14 +68,15 @@ const backend: Backend = {
     if (args.has("features")) {
       application = await Application.add(
         node,
-        args.text("features") === "many",
+        args.text("features"),
+        handler,
       );
     }
     await node.start({ listen: args.text("listen"), join: words("join") });
-    await application?.start();
+    await application?.ready();
   },
   async counters() {
-    class Counter extends KeyedObject {
+    class Counter extends DefinedObject {
       increment(): number {
         const count = (this.store.get<number>("count") ?? 0) + 1;
         this.store.set("count", count);
@@ -76,31 +86,34 @@ const backend: Backend = {
         return this.store.get<number>("count") ?? 0;
       }
     }
-    const counters = await ready(node.use("counters", objects(Counter)));
+    const { counters } = mount(node, {
+      counters: define.objects("counters", Counter),
+    });
+    await counters.ready;
     return {
       increment: (key) => counters.get(key).increment(),
       read: (key) => counters.get(key).read(),
     };
   },
   async orders() {
-    class StoredOrder extends KeyedObject {
+    class StoredOrder extends DefinedObject {
       save(order: Order): void {
         this.store.set("order", order);
       }
     }
-    const orders = await ready(
-      node.use(
-        "orders",
-        objects(StoredOrder, { labels: (store) => store.get<Order>("order") }),
-      ),
-    );
+    const { orders } = mount(node, {
+      orders: define.objects("orders", StoredOrder, {
+        labels: (store) => store.get<Order>("order"),
+      }),
+    });
+    await orders.ready;
     return {
       save: (key, order) => orders.get(key).save(order),
       find: async (order) => (await orders.find(order)).items,
     };
   },
   async rooms() {
-    class Room extends KeyedObject<string> {
+    class Room extends DefinedObject<unknown, string> {
       say(line: string): void {
         this.store.append("line/", line);
         this.emit(line);
@@ -109,29 +122,39 @@ const backend: Backend = {
         return this.store.list<string>("line/", { last: HISTORY });
       }
     }
-    const rooms = await ready(node.use("rooms", objects(Room)));
+    const { rooms } = mount(node, { rooms: define.objects("rooms", Room) });
+    await rooms.ready;
     return {
       say: (room, line) => rooms.get(room).say(line),
       watch: (room, visitor) => rooms.watch(room, visitor),
     };
   },
   async jobs(name) {
-    const { jobs } = await load<typeof import("@devts/devts/jobs")>("jobs");
-    const options = name === "backlog-keep0" ? { keep: 0 } : {};
-    const queues = name === "application"
-      ? application.queues
-      : [await ready(node.use(name, jobs<number, void>(options)))];
+    const options = {
+      perNode: CONCURRENCY,
+      ...name === "backlog-keep0" && { keep: 0 },
+    };
+    const queues = name === "application" ? application.queues : [
+      await ready(
+        mount(node, { queue: define.jobs(name, handler, options) }).queue,
+      ),
+    ];
     let calls = 0;
-    const next = (): Jobs<number, void> =>
-      queues[calls++ % queues.length] ?? fail("There is no queue");
+    let isPaused = false;
+    const next = (at = calls++): Jobs<number, void> =>
+      queues[at % queues.length] ?? fail("There is no queue");
     return {
-      add: (n) => next().add(n),
+      add: (n, at) => next(at).add(n),
       addMany: (all) => next().addMany(all.map((data) => ({ data }))),
-      work(handler, concurrency) {
-        const workers = queues.map((one) => one.work(handler, { concurrency }));
-        return Promise.resolve(() =>
-          Promise.all(workers.map((one) => one[Symbol.asyncDispose]()))
-        );
+      pause() {
+        isPaused = true;
+        return Promise.all(queues.map((one) => one.pause()));
+      },
+      // The workers of a definition run from `mount` until the node closes.
+      async work() {
+        if (isPaused) await Promise.all(queues.map((one) => one.resume()));
+        isPaused = false;
+        return () => Promise.resolve();
       },
       async isEmpty() {
         const all = await Promise.all(queues.map((one) => one.counts()));
@@ -175,6 +198,7 @@ const backend: Backend = {
 };
 
 await serveApps(backend, {
+  messages: () => ({ count: node.counters.received }),
   touch: () => application.touch().then(() => ({})),
   load: () => (application.load(), {}),
   unload: () => application.unload(),

@@ -3,7 +3,7 @@ import type { Node } from "@devts/devts";
 import type { Jobs } from "@devts/devts/jobs";
 import { now, pause } from "../../serve.ts";
 import type { Named } from "../../values.ts";
-import { QUEUES } from "./apps_server.ts";
+import { CONCURRENCY, type Handler, QUEUES } from "./apps_server.ts";
 import { load } from "./built.ts";
 import { fail } from "./role.ts";
 
@@ -21,16 +21,14 @@ interface Feature {
   call(id: string): Promise<unknown>;
   /** Resolves to true once all these calls are done, or to false if one is lost. */
   has(ids: readonly string[]): Promise<boolean>;
-  start?(): unknown;
 }
 
 function each(has: (id: string) => Promise<boolean>): Feature["has"] {
   return async (ids) => (await Promise.all(ids.map(has))).every(Boolean);
 }
 
-/** 20 queues, 10 topics, 10 workflows and 5 classes, or one of each. */
+/** 20 queues, 10 topics, 10 workflows and 5 classes, one of each, or only the queues. */
 export class Application {
-  /** The queues, whose workers the benchmark starts. */
   readonly queues: Jobs<number, void>[] = [];
   readonly #features: Feature[] = [];
   /** The acknowledged calls. Each id starts with the index of its feature. */
@@ -40,28 +38,28 @@ export class Application {
   #calls = 0;
   #longest = 0;
 
-  /** Adds the features to a node that has not started. */
-  static async add(node: Node, isLarge: boolean): Promise<Application> {
+  /** Adds the features to a node that has not started. `size` is "many", "few" or "queues". */
+  static async add(
+    node: Node,
+    size: string,
+    handler: Handler,
+  ): Promise<Application> {
     const { exitOnSignal } = await load<typeof import("@devts/devts")>("mod");
-    const { jobs } = await load<typeof import("@devts/devts/jobs")>("jobs");
-    const { topic } = await load<typeof import("@devts/devts/topics")>(
-      "topics",
-    );
-    const { workflow } = await load<typeof import("@devts/devts/workflows")>(
-      "workflows",
-    );
-    const { KeyedObject, objects } = await load<
-      typeof import("@devts/devts/objects")
-    >("objects");
+    const { define, DefinedObject, mount } = await load<
+      typeof import("@devts/devts/define")
+    >("define");
+    exitOnSignal(node);
     const application = new Application();
     const add = (count: number, make: (i: number) => Feature): void => {
-      for (let i = 0; i < (isLarge ? count : 1); i++) {
+      for (let i = 0; i < (size === "few" ? 1 : count); i++) {
         application.#features.push(make(i));
       }
     };
     const patiently = () => ({ signal: AbortSignal.timeout(PATIENCE) });
     add(QUEUES, (i) => {
-      const queue = node.use(`queue${i}`, jobs<number, void>());
+      const { queue } = mount(node, {
+        queue: define.jobs(`queue${i}`, handler, { perNode: CONCURRENCY }),
+      });
       application.queues.push(queue);
       return {
         ready: queue.ready,
@@ -69,11 +67,13 @@ export class Application {
         has: each((id) => queue.result(id, patiently()).then(() => true)),
       };
     });
+    if (size === "queues") return application;
     add(10, (i) => {
-      const log = node.use(`topic${i}`, topic<string>());
+      const topic = define.topic<string>(`topic${i}`);
+      const billing = define.consumer("billing", () => topic, () => {});
+      const { log } = mount(node, { log: topic, billing });
       return {
         ready: log.ready,
-        start: () => log.consume("billing", () => {}),
         call: (id) => log.publish(id, { key: id }),
         async has(ids) {
           const all = await Array.fromAsync(log.read({ follow: false }));
@@ -84,10 +84,12 @@ export class Application {
       };
     });
     add(10, (i) => {
-      const flow = node.use(
-        `workflow${i}`,
-        workflow((step, id: string) => step.do("only", () => id)),
-      );
+      const { flow } = mount(node, {
+        flow: define.workflow(
+          `workflow${i}`,
+          (step, id: string) => step.do("only", () => id),
+        ),
+      });
       return {
         ready: flow.ready,
         call: (id) => flow.start(id, { id }),
@@ -95,7 +97,7 @@ export class Application {
       };
     });
     add(5, (i) => {
-      class Cart extends KeyedObject {
+      class Cart extends DefinedObject {
         put(id: string): void {
           this.store.set(id, true);
         }
@@ -103,7 +105,9 @@ export class Application {
           return this.store.get<boolean>(id) === true;
         }
       }
-      const carts = node.use(`class${i}`, objects(Cart));
+      const { carts } = mount(node, {
+        carts: define.objects(`class${i}`, Cart),
+      });
       const cartOf = (id: string) =>
         carts.get(`${parseInt(id.slice(-4), 16) % KEYS}`);
       return {
@@ -112,13 +116,11 @@ export class Application {
         has: each((id) => cartOf(id).has(id)),
       };
     });
-    exitOnSignal(node);
     return application;
   }
 
-  /** Starts the consumers, and resolves once all features are ready. */
-  async start(): Promise<void> {
-    for (const feature of this.#features) feature.start?.();
+  /** Resolves once all features are ready. */
+  async ready(): Promise<void> {
     await Promise.all(this.#features.map(({ ready }) => ready));
   }
 

@@ -70,12 +70,12 @@ async function incrementInTransaction(key: string): Promise<number> {
 async function graphileWorker(length: number): Promise<Queue> {
   const tasks = Array.from({ length }, (_, i) => `job${i}`);
   let added = 0;
-  const task = (): string => tasks[added++ % length] ?? "";
+  const task = (at = added++): string => tasks[at % length] ?? "";
   const options = { pgPool: pool, logger: new Logger(() => () => {}) };
   const utils = await makeWorkerUtils(options);
   await utils.migrate();
   return {
-    add: (n) => utils.addJob(task(), { n }),
+    add: (n, at) => utils.addJob(task(at), { n }),
     addMany: (all) =>
       utils.addJobs(all.map((n) => ({ identifier: task(), payload: { n } }))),
     async work(handler, concurrency) {

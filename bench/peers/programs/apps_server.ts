@@ -12,23 +12,27 @@ import express from "express";
 // @ts-ignore -- installed when it is first needed
 import session from "express-session";
 import type { StoreClass } from "@devts/devts/adapters/express-session";
-import { type Command, pause } from "../../serve.ts";
+import { type Command, now, pause } from "../../serve.ts";
 import type { Values } from "../../values.ts";
 import { chatServer, type Rooms } from "./apps_chat.ts";
 import { fillOrders, type Orders, searchOrders } from "./apps_orders.ts";
-import { serve } from "./role.ts";
+import { fail, serve } from "./role.ts";
 
 /** A queue whose jobs are processed by all servers. */
 export interface Queue {
-  add(n: number): Promise<unknown>;
+  /** Adds a job. `at` chooses one of several queues or tasks, by default the next one. */
+  add(n: number, at?: number): Promise<unknown>;
   addMany?(all: readonly number[]): Promise<unknown>;
+  /** Holds back all jobs until the next `work`, if the workers of this system always run. */
+  pause?(): Promise<unknown>;
   /** Starts a worker. Resolves to a function that stops it. */
   work(handler: Handler, concurrency: number): Promise<Stop>;
   /** Returns true once the completion of every job is committed. */
   isEmpty(): Promise<boolean>;
 }
 
-type Handler = (n: number) => void | Promise<void>;
+/** Runs a job. */
+export type Handler = (n: number) => void | Promise<void>;
 type Stop = () => Promise<unknown>;
 
 /** Adds one to the number of a key. */
@@ -42,8 +46,8 @@ export interface Counters {
 
 /** The features of a system. Each is opened at most once. */
 export interface Backend {
-  /** Connects to the other servers, or to the database. */
-  open(args: Values): Promise<unknown>;
+  /** Connects to the other servers, or to the database. `handler` is the one that `work` gets. */
+  open(args: Values, handler: Handler): Promise<unknown>;
   counters(): Promise<Counters>;
   /** Opens a queue. Only devts keeps queues with different names apart. */
   jobs(name: string): Promise<Queue>;
@@ -59,6 +63,8 @@ export interface Backend {
 
 /** Number of queues, or tasks, behind the queue named `application`. */
 export const QUEUES = 20;
+/** Number of jobs of a queue that each server processes at a time. */
+export const CONCURRENCY = 24;
 /** The rule of the limits. No user reaches it. */
 const RULE = { limit: 1_000_000, window: 60_000 };
 const KEYS = 1_000;
@@ -76,6 +82,8 @@ export async function serveApps(
   const queues = new Map<string, Promise<Queue>>();
   /** The queue that the command `queue` has chosen. */
   let queueName = "jobs";
+  /** Time that each of its jobs takes, in ms. */
+  let duration = 0;
   const queue = (): Promise<Queue> => {
     const opened = queues.get(queueName) ?? backend.jobs(queueName);
     queues.set(queueName, opened);
@@ -154,13 +162,18 @@ export async function serveApps(
       if (isTimed) latencies.push(clock() - begin);
     };
   };
-  const handler = (addedAt: number): void => {
+  const finish = (addedAt: number): void => {
     processed++;
-    firstJobAt ||= clock();
     if (addedAt > 0) latencies.push(clock() - addedAt);
   };
+  const handler: Handler = (addedAt) => {
+    firstJobAt ||= clock();
+    return duration === 0
+      ? finish(addedAt)
+      : pause(duration).then(() => finish(addedAt));
+  };
   return await serve({
-    open: (args) => backend.open(args).then(() => ({})),
+    open: (args) => backend.open(args, handler).then(() => ({})),
     listen: async (args) => ({ port: await sites[args.text("site")]?.() ?? 0 }),
     /** Makes `count` calls, `callers` at a time. */
     async call(args) {
@@ -182,6 +195,22 @@ export async function serveApps(
       }
       return {};
     },
+    /** Starts to add its share of `count` jobs. Job `i` is due at `start + i * interval`, however long the others take. */
+    async pace(args) {
+      const { add } = await queue();
+      const [start, interval] = [args.number("start"), args.number("interval")];
+      const [step, count] = [args.number("step"), args.number("count")];
+      const addAll = async (): Promise<void> => {
+        for (let i = args.number("first"); i < count; i += step) {
+          const wait = start + i * interval - now();
+          if (wait > 0) await pause(Math.ceil(wait));
+          // Each round starts one queue later, so that each server adds to all queues.
+          add(0, i + Math.floor(i / QUEUES)).catch(fail);
+        }
+      };
+      addAll().catch(fail);
+      return {};
+    },
     latencies: () => ({ all: latencies.splice(0).join(" ") }),
     /** Writes each counter once. */
     async fill() {
@@ -198,27 +227,22 @@ export async function serveApps(
     /** Chooses the queue of the next commands. */
     async queue(args) {
       queueName = args.text("name");
+      duration = args.number("duration");
       await queue();
       return {};
     },
     async backlog(args) {
-      const { addMany = lacks("batches of jobs") } = await queue();
+      const { addMany = lacks("batches of jobs"), pause } = await queue();
+      await pause?.();
       for (let left = args.number("count"); left > 0; left -= BATCH) {
         await addMany(Array<number>(Math.min(left, BATCH)).fill(0));
       }
       return {};
     },
-    /** Starts a worker whose jobs take `duration` ms. */
-    async work(args) {
-      const duration = args.number("duration");
+    /** Starts a worker. */
+    async work() {
       firstJobAt = 0;
-      stop = await (await queue()).work(
-        duration === 0 ? handler : (n) => {
-          firstJobAt ||= clock();
-          return pause(duration).then(() => handler(n));
-        },
-        args.number("concurrency"),
-      );
+      stop = await (await queue()).work(handler, CONCURRENCY);
       return {};
     },
     /** Returns the time since the worker started its first job in ms, or 0. */
