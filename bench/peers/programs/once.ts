@@ -10,7 +10,7 @@ import { sql } from "drizzle-orm";
 import { drizzle } from "drizzle-orm/node-postgres";
 import { bigint, integer, pgTable, text } from "drizzle-orm/pg-core";
 import { answer, type Command, pause, quiet } from "../../serve.ts";
-import { load } from "./built.ts";
+import { DEFAULTS, load } from "./built.ts";
 
 const STEPS = 10;
 const BATCH = 100;
@@ -49,44 +49,48 @@ async function devts(): Promise<System> {
   const { postgres } = await load<
     typeof import("@devts/devts/storage/postgres")
   >("storage/postgres");
-  const { topic } = await load<typeof import("@devts/devts/topics")>("topics");
-  const { workflow } = await load<typeof import("@devts/devts/workflows")>(
-    "workflows",
+  const { define, mount } = await load<typeof import("@devts/devts/define")>(
+    "define",
   );
   const storage = postgres(url);
-  const node = createNode({ cluster: "bench", secret, logger: quiet, storage });
-  const flow = node.use(
-    "flow",
-    workflow(async (step) => {
-      for (let n = 0; n < STEPS; n++) {
-        await step.do(`step ${n}`, ({ once }) => {
-          const work = (tx: Writer): Promise<void> => write(tx, [nextSale()]);
-          return system === "plain" ? db.transaction(work) : once(db, work);
-        });
-      }
-    }),
-  );
-  const orders = node.use("orders", topic<Sale>());
-  await node.start({ listen: "tcp://127.0.0.1:0" });
-  orders.consumeBatches(
+  const node = createNode({
+    cluster: "bench",
+    ...DEFAULTS,
+    secret,
+    logger: quiet,
+    storage,
+  });
+  const flow = define.workflow("flow", async (step) => {
+    for (let n = 0; n < STEPS; n++) {
+      await step.do(`step ${n}`, ({ once }) => {
+        const work = (tx: Writer): Promise<void> => write(tx, [nextSale()]);
+        return system === "plain" ? db.transaction(work) : once(db, work);
+      });
+    }
+  });
+  const topic = define.topic<Sale>("orders");
+  const consumer = define.batchConsumer(
     "sales",
+    () => topic,
     (all, { once }) =>
       system === "plain"
         ? db.transaction((tx) => write(tx, all.map(({ data }) => data)))
         : once(db, (tx, unseen) => write(tx, unseen.map(({ data }) => data))),
     { batchSize: BATCH },
   );
+  const app = mount(node, { flow, topic, consumer });
+  await node.start({ listen: "tcp://127.0.0.1:0" });
   return {
-    run: async () => await flow.result(await flow.start()),
+    run: async () => await app.flow.result(await app.flow.start()),
     async consume(count) {
       for (let left = count; left > 0; left -= 10 * BATCH) {
         const batch = Array.from(
           { length: Math.min(left, 10 * BATCH) },
           nextSale,
         );
-        await orders.publishMany(batch.map((data) => ({ data })));
+        await app.topic.publishMany(batch.map((data) => ({ data })));
       }
-      while ((await orders.stats()).consumers[0]?.lag !== 0) await pause(20);
+      while ((await app.topic.stats()).consumers[0]?.lag !== 0) await pause(20);
     },
   };
 }

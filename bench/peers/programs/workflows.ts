@@ -15,6 +15,7 @@ import {
   pause,
   quiet,
 } from "../../serve.ts";
+import { DEFAULTS, load } from "./built.ts";
 
 /** Number of steps of a short run. */
 const STEPS = 10;
@@ -29,11 +30,6 @@ interface System {
 }
 
 const [system = "", url = "", secret = ""] = process.argv.slice(2);
-
-/** Loads the package that `npm run prepare` builds, from beside the packages of the other systems. */
-function load<T>(entry: string): Promise<T> {
-  return import(`../node_modules/@devts/devts/dist/${entry}.js`);
-}
 
 /** Calls ten children, and resolves to the sum of their results. */
 async function callTen(
@@ -56,87 +52,71 @@ async function devts(): Promise<System> {
   const { postgres } = await load<
     typeof import("@devts/devts/storage/postgres")
   >("storage/postgres");
-  const { workflow } = await load<typeof import("@devts/devts/workflows")>(
-    "workflows",
+  const { define, mount } = await load<typeof import("@devts/devts/define")>(
+    "define",
   );
-  const { jobs } = await load<typeof import("@devts/devts/jobs")>("jobs");
   const node = createNode({
     cluster: "bench",
+    ...DEFAULTS,
     secret,
     logger: quiet,
     storage: postgres(url),
   });
-  const short = node.use(
-    "short",
-    workflow(async (step) => {
-      let n = 0;
-      while (n < STEPS) n = await step.do(`step ${n}`, () => n + 1);
-      return n;
-    }),
-  );
-  const wide = node.use(
-    "wide",
-    workflow(async (step, length: number) => {
-      const all = Array.from(
-        { length },
-        (_, n) => step.do(`part ${n}`, () => n),
-      );
-      return (await Promise.all(all)).length;
-    }, { concurrency: 100 }),
-  );
-  const child = node.use("child", workflow((step) => step.do("one", () => 1)));
-  const family = node.use(
+  const short = define.workflow("short", async (step) => {
+    let n = 0;
+    while (n < STEPS) n = await step.do(`step ${n}`, () => n + 1);
+    return n;
+  });
+  const wide = define.workflow("wide", async (step, length: number) => {
+    const all = Array.from({ length }, (_, n) => step.do(`part ${n}`, () => n));
+    return (await Promise.all(all)).length;
+  }, { concurrency: 100 });
+  const child = define.workflow("child", (step) => step.do("one", () => 1));
+  const family = define.workflow(
     "family",
-    workflow((step, isParallel: boolean) =>
-      callTen(isParallel, (n) => step.call(`child ${n}`, child))
-    ),
+    (step, isParallel: boolean) =>
+      callTen(isParallel, (n) => step.call(`child ${n}`, child)),
   );
-  const ones = node.use("ones", jobs<null, number>());
-  ones.work(() => 1);
-  const fanOut = node.use(
-    "fan-out",
-    workflow(async (step, length: number) => {
-      const all = Array.from({ length }, () => step.call("job", ones, null));
-      return (await Promise.all(all)).reduce((a, b) => a + b);
-    }),
-  );
+  const ones = define.jobs("ones", (_: null) => 1);
+  const fanOut = define.workflow("fan-out", async (step, length: number) => {
+    const all = Array.from({ length }, () => step.call("job", ones, null));
+    return (await Promise.all(all)).reduce((a, b) => a + b);
+  });
   // With a file, it notes when its step begins, and that never ends.
-  const long = node.use(
-    "long",
-    workflow(async (step, file: string | null) => {
-      await step.do("first", () => {
-        if (file === null) return;
-        appendFileSync(file, `${process.pid} ${now()}\n`);
-        return new Promise(() => {});
-      });
-      await step.sleep("rest", 3 * 86_400_000);
-    }),
-  );
+  const long = define.workflow("long", async (step, file: string | null) => {
+    await step.do("first", () => {
+      if (file === null) return;
+      appendFileSync(file, `${process.pid} ${now()}\n`);
+      return new Promise(() => {});
+    });
+    await step.sleep("rest", 3 * 86_400_000);
+  });
+  const app = mount(node, { short, wide, child, family, ones, fanOut, long });
   exitOnSignal(node);
   await node.start({ listen: "tcp://127.0.0.1:0" });
   return {
-    short: async () => await short.result(await short.start()),
-    wide: async (steps) => await wide.result(await wide.start(steps)),
+    short: async () => await app.short.result(await app.short.start()),
+    wide: async (steps) => await app.wide.result(await app.wide.start(steps)),
     family: async (isParallel) =>
-      await family.result(await family.start(isParallel)),
+      await app.family.result(await app.family.start(isParallel)),
     commands: {
       async jobs(args) {
         const count = args.number("count");
-        const result = await fanOut.result(await fanOut.start(count));
+        const result = await app.fanOut.result(await app.fanOut.start(count));
         if (result !== count) throw new Error(`A run has returned ${result}`);
         return {};
       },
       async long(args) {
         const file = args.has("file") ? args.text("file") : null;
-        await inLoops(args.number("runs"), 500, () => long.start(file));
-        while (file === null && long.counters.executingRuns > 0) {
+        await inLoops(args.number("runs"), 500, () => app.long.start(file));
+        while (file === null && app.long.counters.executingRuns > 0) {
           await pause(10);
         }
         return {};
       },
       stats() {
         collectGarbage();
-        const { ownedPartitions: owned, objects } = long.counters;
+        const { ownedPartitions: owned, objects } = app.long.counters;
         return {
           owned,
           objects,
