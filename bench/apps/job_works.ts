@@ -61,7 +61,7 @@ export const JOB_WORKS: readonly Work[] = [
     ...backlog("long-queue", "backlog of 110,000 empty jobs"),
     size: LONG,
     warmUp: 0,
-    maxTurns: 1,
+    minTurns: 5,
   },
 ];
 
@@ -96,7 +96,13 @@ function backlog(
     size: BACKLOG,
     async prepare({ servers, postgres }) {
       await choose(servers, name, duration);
+      let turn = 0;
       return async (count) => {
+        // No long backlog finds the finished jobs, or the dead rows, of the one before.
+        if (count === LONG) {
+          if (turn++ > 0) await choose(servers, `${name}-${turn}`, duration);
+          if (postgres) await sql(postgres.url, "vacuum");
+        }
         await servers[0]?.ask("backlog", { count });
         // With the statistics of an empty table, a plan may read the whole backlog for each batch.
         if (postgres) await sql(postgres.url, "analyze");

@@ -40,7 +40,11 @@ export async function measure(
   setups: ReadonlyMap<string, Running>,
   plan: Plan,
 ): Promise<Result[]> {
-  const turns = Math.min(plan.turns, work.maxTurns ?? Infinity);
+  const least = Math.ceil((work.minTurns ?? 0) * Math.min(1, plan.seconds));
+  const turns = Math.min(
+    Math.max(plan.turns, least),
+    work.maxTurns ?? Infinity,
+  );
   await using stack = new AsyncDisposableStack();
   const entrants = await Promise.all(
     [...setups].map(async ([setup, running]) => {

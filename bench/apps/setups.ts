@@ -194,6 +194,12 @@ export const SETUPS: readonly Setup[] = [
   { group: "postgres", name: "SQL", start: onPostgres(""), only: ["find"] },
   {
     group: "postgres",
+    name: `devts ${PREVIOUS}`,
+    start: devtsOnPostgres({ release: PREVIOUS }),
+    only: ["find"],
+  },
+  {
+    group: "postgres",
     name: "devts",
     start: workflows("devts"),
     only: WORKFLOWS,

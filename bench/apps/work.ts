@@ -29,6 +29,8 @@ export interface Work {
   readonly pace?: number;
   /** Number of operations in each turn and each part of the warm-up, however long they take. */
   readonly size?: number;
+  /** Number of turns, if the plan has fewer. A trial with turns under 1 s reduces it. */
+  readonly minTurns?: number;
   readonly maxTurns?: number;
   /** Number of operations until the code is optimized. */
   readonly warmUp: number;
