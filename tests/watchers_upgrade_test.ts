@@ -20,14 +20,18 @@ if (role === "owner") await new Response(Deno.stdin.readable).text();
 else {
   const [reader, seen] = [orders.read(), []];
   doubles.work((n) => new Promise((done) => setTimeout(done, 20, 2 * n)));
-  let handled;
-  await orders.consume("billing", (n) => handled.resolve(n)).ready;
   for (const n of [1, 2, 3]) {
-    handled = Promise.withResolvers();
     const next = reader.next();
-    const result = await doubles.result(await doubles.add(n));
-    await orders.publish(result);
-    seen.push([(await next).value.data, await handled.promise]);
+    await orders.publish(await doubles.result(await doubles.add(n)));
+    seen.push((await next).value.data);
+  }
+  // This comes last, as the wakes of a consumer would also wake the reader.
+  let handled;
+  await orders.consume("billing", (n) => handled.resolve(n), { from: "end" }).ready;
+  for (const n of [7, 8, 9]) {
+    handled = Promise.withResolvers();
+    await orders.publish(n);
+    seen.push(await handled.promise);
   }
   console.log(JSON.stringify(seen));
 }
@@ -52,7 +56,7 @@ for (const old of ["client", "owner"]) {
       await using client = start("client");
       const text = await new Response(client.stdout).text();
       await owner.stdin.close();
-      assertEquals(JSON.parse(text), [[2, 2], [4, 4], [6, 6]]);
+      assertEquals(JSON.parse(text), [2, 4, 6, 7, 8, 9]);
     },
   });
 }
