@@ -122,5 +122,7 @@ function listsOf(rows: KeyChange["rows"]): string | null {
 
 /** Returns a string as a field of a composite value. */
 function quote(text: string): string {
+  // Each commit quotes several strings, and `replace` is slow even if nothing matches.
+  if (!text.includes('"') && !text.includes("\\")) return `"${text}"`;
   return `"${text.replace(/["\\]/g, "\\$&")}"`;
 }
