@@ -9,9 +9,9 @@ import { hashPair, hashText } from "../../common/hash.ts";
 import { isOk, type Replica, type Term } from "../wire/replica.ts";
 import { NO_HEAD } from "./rows.ts";
 
-/** Size of a filter in bits, and the number that a key sets. With 8,000 keys, 3 % of new ones are still looked up. */
+/** Size of a filter in bits, and a seed for each bit that a key sets. With 8,000 keys, 3 % of new ones are still looked up. */
 const BITS = 65_536;
-const HASHES = 3;
+const SEEDS = [1, 2, 3];
 /** Number of misses before the first page of stored keys, and before each further one. */
 const FIRST_MISSES = 2;
 const MISSES_PER_PAGE = 16;
@@ -72,7 +72,7 @@ class KeyFilter {
 function bitsOf(key: string): number[] {
   // A database stores only well-formed text.
   const hash = hashText(key.toWellFormed());
-  return Array.from({ length: HASHES }, (_, i) => hashPair(hash, i + 1) % BITS);
+  return SEEDS.map((seed) => hashPair(hash, seed) % BITS);
 }
 
 /** Returns the only replica of some partitions, with fewer questions about keys that are missing. */
