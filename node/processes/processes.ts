@@ -197,8 +197,11 @@ class Registry {
   #closed(processes: readonly string[]): void {
     for (const process of processes) {
       const known = this.#known.get(process);
-      if (known && this.#isMember(process)) known.hasClosed = true;
-      else this.#exit(process);
+      if (known && this.#isMember(process)) {
+        known.hasClosed = true;
+        // If only that link has failed, the answer takes the report back.
+        this.#greet(known.node, true);
+      } else this.#exit(process);
     }
   }
 

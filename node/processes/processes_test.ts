@@ -1,5 +1,6 @@
 /** Processes that are killed, paused and cut off, in virtual time. Each check finds a planted fault. */
 import { assert, assertEquals, assertRejects } from "@std/assert";
+import { heartbeat } from "@devts/routing/heartbeat";
 import { pathRouter } from "@devts/routing/path";
 import { type VirtualMachine, VirtualNetwork } from "@devts/routing/testing";
 import type { Scope } from "../behaviours/scope.ts";
@@ -26,6 +27,8 @@ interface ServerOptions {
   readonly join?: string;
   /** `true` if its router passes packets on. */
   readonly isSparse?: boolean;
+  /** `true` if its membership asks no other node before it drops one. */
+  readonly judgesAlone?: boolean;
   /** A machine that it cannot reach. */
   readonly apartFrom?: string;
   /** The addresses that it announces. */
@@ -72,6 +75,7 @@ class World {
           new Node({
             ...simulatedParts(machine),
             ...isSparse && { router: pathRouter() },
+            ...options.judgesAlone && { membership: heartbeat() },
             id,
             advertise,
             insecure: true,
@@ -196,6 +200,24 @@ const RULES: Readonly<Record<string, readonly [Check, ...Fault]>> = {
     "processes.ts",
     "closed.length > 0",
     "false",
+  ],
+  "a report of one failed link does not make a later pause an exit": [
+    async (world) => {
+      const options = { judgesAlone: true };
+      const a = await world.start("a", options);
+      await world.start("b", { ...options, join: "a" });
+      const c = await world.start("c", { ...options, join: "a" });
+      await world.clock.pass(5_000);
+      world.network.partition(["a"], ["b"], "links");
+      await world.clock.pass(40_000);
+      world.network.healAll();
+      await world.clock.pass(60_000);
+      a.machine.stall(50_000);
+      await world.assertAfter(40_000, c, a, false);
+    },
+    "processes.ts",
+    "this.#greet(known.node, true);",
+    "",
   ],
   "a silent process has exited once its node runs again": [
     async (world) => {

@@ -125,8 +125,8 @@ const RULES: Readonly<Record<string, readonly [Check, ...Fault]>> = {
   "heartbeats go only to the owner": [
     bystanderOfJobs,
     "heartbeats.ts",
-    "!this.#isLinkedToAll",
-    "true",
+    "this.#needsAll(id))",
+    "true)",
   ],
   "they go to all while a link is closed, so that a worker which then hangs keeps its lease":
     [
@@ -149,8 +149,8 @@ const RULES: Readonly<Record<string, readonly [Check, ...Fault]>> = {
         assertEquals(attempts, 1);
       },
       "heartbeats.ts",
-      "!this.#isLinkedToAll",
-      "false",
+      "internals.node.hasLink(id)",
+      "true",
     ],
   "a lone job takes two commits": [
     async ({ jobs }, world) => {

@@ -7,7 +7,8 @@
  * Any node may report that a process has exited: see `node/processes/`. So the heartbeats go to all nodes
  *
  * - from a guest, whose process they would not know otherwise;
- * - while this node lacks a link to a server, which would take the end of that link for an exit.
+ * - while this node lacks a link to a server, which would take the end of that link for an exit;
+ * - while a server runs an earlier release.
  */
 import type { Scope } from "@devts/node";
 import {
@@ -15,6 +16,7 @@ import {
   listIn,
   type Processes,
   processOf,
+  runsAtLeast,
   setBounded,
   stringUpTo,
 } from "@devts/node/internal";
@@ -148,41 +150,50 @@ class SharedHeartbeats {
   }
 
   #flush(): void {
-    const beats = this.#due.splice(0);
-    const isGuest = internalsOf(this.#scope).node.isGuest();
-    // A guest has rights to single features.
-    if (isGuest) return beats.forEach((beat) => this.#sendTo(null, [beat]));
-    if (!this.#isLinkedToAll) return this.#sendTo(null, beats);
-    for (const [owner, some] of Map.groupBy(beats, ({ owner }) => owner)) {
-      if (this.#scope.members.has(owner)) this.#sendTo(owner, some);
+    const scope = this.#scope;
+    const beats = this.#due.splice(0).filter(({ feature }) =>
+      !feature.signal.aborted
+    );
+    if (internalsOf(scope).node.isGuest()) {
+      // A guest has rights to single features.
+      for (const beat of beats) this.#sendTo(null, [beat]);
+    } else if (scope.members.keys().some((id) => this.#needsAll(id))) {
+      this.#sendTo(null, beats);
+    } else {
+      for (const [owner, some] of Map.groupBy(beats, ({ owner }) => owner)) {
+        // The members do not include this node, which needs no heartbeats of its own.
+        if (scope.members.has(owner)) this.#sendTo(owner, some);
+      }
     }
   }
 
   /** Sends one event to a node, or to all. Ignores failures: without heartbeats, the lease still frees the jobs. */
   #sendTo(node: string | null, beats: readonly Beat[]): void {
-    const open = beats.filter(({ feature }) => !feature.signal.aborted);
-    if (!open[0] || this.#scope.signal.aborted) return;
-    const { part, feature } = open[0];
-    const process = processOf(part);
-    const names = [
-      process,
-      ...open.map(({ part }) => part.slice(process.length)),
-    ];
-    const sent = open.length > 1
-      ? node
-        ? this.#scope.send(node, "working", names)
-        : this.#scope.emit("working", names)
-      : node
-      ? feature.send(node, "working", part)
-      : feature.emit("working", part);
+    const [first, second] = beats;
+    if (!first || this.#scope.signal.aborted) return;
+    const process = processOf(first.part);
+    const rests = beats.map(({ part }) => part.slice(process.length));
+    const sent = second
+      ? sendTo(this.#scope, node, [process, ...rests])
+      : sendTo(first.feature, node, first.part);
     sent.catch(() => {});
   }
 
-  get #isLinkedToAll(): boolean {
+  /** Returns true if a member could take this process for exited without its heartbeats. */
+  #needsAll(id: string): boolean {
     const internals = internalsOf(this.#scope);
-    return internals.node.isLinkedByRouter ||
-      this.#scope.members.keys().every((id) =>
-        internals.node.hasLink(id) || internals.isGuest(id)
-      );
+    const isLinked = internals.node.isLinkedByRouter ||
+      internals.node.hasLink(id);
+    // Servers of 0.7.0 do not check the reports of others. Delete in 0.9.0.
+    return !internals.isGuest(id) &&
+      !(isLinked && runsAtLeast(this.#scope, id, "0.8.0"));
   }
+}
+
+function sendTo<T>(
+  scope: Scope<{ working(data: T): void }>,
+  node: string | null,
+  data: T,
+): Promise<unknown> {
+  return node ? scope.send(node, "working", data) : scope.emit("working", data);
 }
