@@ -45,8 +45,8 @@ export interface JobsOptions extends ObjectsOptions {
    */
   readonly perKey?: number;
   /**
-   * Lets tenants take turns, so that the backlog of one delays no other. The tenant of a job is its `group`, or else
-   * its `key`. A `priority` then orders only the jobs of one tenant.
+   * Lets tenants take turns to start jobs. One tenant can still occupy all slots, unless `perGroup` limits it. The tenant
+   * of a job is its `group`, or else its `key`. A `priority` then orders only the jobs of one tenant.
    *
    * @default {true with `perGroup` or `ratePerGroup`, otherwise false}
    */
@@ -114,8 +114,8 @@ export interface JobsOptions extends ObjectsOptions {
    */
   readonly retryLogLevel?: "warn" | "info";
   /**
-   * Time for which a done or cancelled job is kept, and the id of any job that is kept stays taken, in ms. With 0, jobs cost
-   * less, and `result` rejects.
+   * Time for which a done or cancelled job is kept, and any finished job keeps its id, in ms. With 0, jobs cost less, and
+   * `result` rejects.
    *
    * @default {3_600_000, one hour}
    */
@@ -137,7 +137,7 @@ export interface JobsOptions extends ObjectsOptions {
 
 /** Options of {@linkcode Jobs.add}. */
 export interface AddOptions {
-  /** Id of the job. If there is a job with this id, no second one is added. */
+  /** Id of the job. No second job gets it until `keep` after the end of the first. That one is then replaced, even if it has failed. */
   readonly id?: string;
   /**
    * Replaces the job with this `id`, in any state: for a debounce, or to move a reminder. A running attempt
