@@ -18,12 +18,7 @@ import {
   type Where,
 } from "@devts/node/objects";
 import { LabelClient } from "@devts/node/objects/internal";
-import { encodeRow, termOf } from "../../node/objects/labels/row.ts";
-import {
-  entriesOf,
-  labelKey,
-} from "../../node/objects/replica/label_entries.ts";
-import { idOf } from "../../node/objects/replica/rows.ts";
+import { addOutdatedEntries } from "../../node/objects/tests/_outdated_entries.ts";
 import { eventually, Log } from "../../node/tests/_support.ts";
 import { TestDatabase } from "./_database.ts";
 import { operationsIn } from "./_operations.ts";
@@ -394,17 +389,10 @@ Deno.test("outdated entries of a SQLite replica do not make a search skip too ma
     await orders.get(key).put(JSON.stringify({ ...labels, $time }));
   }
   // Each replica has missed the erasure of other keys, so any majority reports some.
-  const terms = [termOf(["a"], labels), termOf(["b"], labels)];
   await eventually(() => tables.length === voters.length);
   for (const [n, table] of tables.entries()) {
-    const entries = Array.from({ length: 60 }, (_, i) =>
-      entriesOf(
-        labelKey(idOf(0, `erased ${n} ${i}`)),
-        encodeRow({ time: 2 + i, labels, terms }),
-      ));
-    await table.commit(
-      entries.flat().map((key) => ({ key, value: new Uint8Array(0) })),
-    );
+    const keys = Array.from({ length: 60 }, (_, i) => `erased ${n} ${i}`);
+    await addOutdatedEntries(table, keys, labels, 2);
   }
   assertEquals(await keysOf(orders, labels, 1), ["new", "old"]);
   assertEquals(
