@@ -60,11 +60,11 @@ const FAULTS: Readonly<Record<string, Mutation & { seed: number }>> = {
     code: "CHECK = 2_000",
     fault: "CHECK = 2_000_000",
   },
-  "a second watcher that hides an event from the first one": {
+  "an event that repeats the number of the one before": {
     seed: 2,
     file: "watches.ts",
-    code: "if (!audience.nodes.has(node)) audience",
-    fault: "audience",
+    code: "audience.nodes.set(node, n + 1);",
+    fault: "",
   },
 };
 
