@@ -60,6 +60,9 @@ export interface GroupContext {
   readonly rely?: ((commit: EffectCommit) => boolean) | undefined;
 }
 
+/** A worker that is woken. */
+export type Woken = Pick<Report, "worker" | "node">;
+
 interface Lease {
   readonly name: string;
   readonly process: string;
@@ -221,7 +224,7 @@ export class Group {
   }
 
   /** Returns the worker to wake: the one that has waited longest, of those that may find a message. */
-  wakeOne(): Pick<Report, "worker" | "node"> | undefined {
+  wakeOne(): Woken | undefined {
     const { ready, suspects, canFill } = this.#window;
     if (this.isPaused || this.isStopping) return;
     const isForAll = ready.size > 0 || canFill;

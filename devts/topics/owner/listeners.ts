@@ -6,7 +6,7 @@
  */
 import type { Scope } from "@devts/node";
 import { runsAtLeast } from "@devts/node/internal";
-import type { Woken } from "./wakes.ts";
+import type { Woken } from "./group.ts";
 
 /** The nodes that one head announces to. */
 export class Listeners {

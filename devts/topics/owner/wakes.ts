@@ -3,16 +3,12 @@
  * which passes the wake on if work is left. If that one stays silent, all wake.
  */
 import type { Clock } from "@devts/routing";
-import type { Report } from "../messages.ts";
 import type { Consumers } from "./consumers.ts";
-import type { Group } from "./group.ts";
+import type { Group, Woken } from "./group.ts";
 
 /** Time that a worker has to answer a wake, in ms. */
 const PATIENCE = 500;
 const NOBODY: readonly Woken[] = [];
-
-/** A worker that is woken. */
-export type Woken = Pick<Report, "worker" | "node">;
 
 /** The dependencies of {@linkcode Wakes}. */
 export interface WakesContext {

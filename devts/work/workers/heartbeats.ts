@@ -8,7 +8,7 @@
  *
  * - from a guest, whose process they would not know otherwise;
  * - while this node lacks a link to a server, which would take the end of that link for an exit;
- * - while a server runs an earlier release.
+ * - while a server runs 0.7.0.
  */
 import type { Scope } from "@devts/node";
 import {
@@ -184,7 +184,7 @@ class SharedHeartbeats {
     const internals = internalsOf(this.#scope);
     const isLinked = internals.node.isLinkedByRouter ||
       internals.node.hasLink(id);
-    // Servers of 0.7.0 do not check the reports of others. Delete in 0.9.0.
+    // The check of the release: servers of 0.7.0 do not verify the reports of others. Delete in 0.9.0.
     return !internals.isGuest(id) &&
       !(isLinked && runsAtLeast(this.#scope, id, "0.8.0"));
   }

@@ -64,11 +64,7 @@ import type { OwnedPartition } from "../owner/partition.ts";
 import { decodeResult } from "../owner/replies.ts";
 import type { CallId } from "../owner/results/results.ts";
 import type { SharedTable } from "../placement/shared_table.ts";
-import {
-  nodeOf,
-  type PartitionEntry,
-  partitionOf,
-} from "../placement/table.ts";
+import { nodeOf, partitionOf } from "../placement/table.ts";
 
 /** Interval at which waiting calls are checked, in ms. */
 const SWEEP = 100;
@@ -377,7 +373,7 @@ export class Calls implements CallTarget {
   follow(): void {
     this.#nodes.clear();
     for (const call of this.#open.values()) {
-      const entry = this.#entryOf(call.key);
+      const entry = this.#context.table.entryOf(call.key);
       const isThere = call.node !== "" && call.epoch === entry?.epoch;
       if (entry && entry.owner !== "" && !isThere) this.#send(call);
     }
@@ -474,10 +470,6 @@ export class Calls implements CallTarget {
   #partitionOf(key: string): number {
     const { current } = this.#context.table;
     return current ? partitionOf(key, current.partitions.length) : NaN;
-  }
-
-  #entryOf(key: string): PartitionEntry | undefined {
-    return this.#context.table.current?.partitions[this.#partitionOf(key)];
   }
 
   /** Calls an object of this node, of whose key no other call waits. */
@@ -664,7 +656,7 @@ export class Calls implements CallTarget {
     missing.judge({ method, owner }, isPatient).then((why) => {
       // Another attempt may be under way.
       const isRefused = call.node === "" && call.isMissing &&
-        this.#entryOf(call.key)?.epoch === epoch;
+        this.#context.table.entryOf(call.key)?.epoch === epoch;
       if (isRefused && call.isRead) {
         // A wait could outlast the time limit of the handler, and that attempt would count.
         const lacks = `the class of node "${owner}" has no such method yet`;
@@ -775,7 +767,7 @@ export class Calls implements CallTarget {
 
   /** Returns the missing voters, or else the missing servers with replicas, if the key cannot be used without them. */
   #lackOf({ key }: OpenCall): Lack | null {
-    const { copies = [], owner = "" } = this.#entryOf(key) ?? {};
+    const { copies = [], owner = "" } = this.#context.table.entryOf(key) ?? {};
     const { needed, scope, servers } = this.#context;
     if (servers?.lack) return servers.lack;
     const lack = this.#outages.among(copies.map(nodeOf));
@@ -786,7 +778,7 @@ export class Calls implements CallTarget {
 
   #timeoutOf(call: OpenCall): TimeoutError {
     const { scope, needed, table, exchange, database } = this.#context;
-    const entry = this.#entryOf(call.key);
+    const entry = this.#context.table.entryOf(call.key);
     const old = [entry?.owner ?? "", ...entry?.copies ?? []].map(nodeOf)
       .filter((node) => exchange.old.has(node));
     const voters = needed.ids ?? [];

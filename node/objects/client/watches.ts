@@ -56,11 +56,7 @@ import type { OwnedPartition } from "../owner/partition.ts";
 import { decodeExact } from "../../wire/exact_data.ts";
 import { decodeResult } from "../owner/replies.ts";
 import type { SharedTable } from "../placement/shared_table.ts";
-import {
-  nodeOf,
-  type PartitionEntry,
-  partitionOf,
-} from "../placement/table.ts";
+import { nodeOf, partitionOf } from "../placement/table.ts";
 
 /** Time in which an owner must answer, in ms. */
 const TIMEOUT = 5_000;
@@ -251,7 +247,7 @@ export class Watches {
   /** Begins again with the keys whose owner has changed. */
   follow(): void {
     for (const [key, watch] of this.#watches) {
-      const epoch = this.#entryOf(key)?.epoch;
+      const epoch = this.#context.table.entryOf(key)?.epoch;
       this.#restart(key, watch, ({ at }) => at?.epoch !== epoch);
     }
     this.#checkOwners();
@@ -310,7 +306,7 @@ export class Watches {
       await pause(sharedTimers(clock), CHECK, signal);
       const owners = new Set<string>();
       for (const key of this.#watches.keys()) {
-        owners.add(nodeOf(this.#entryOf(key)?.owner ?? ""));
+        owners.add(nodeOf(this.#context.table.entryOf(key)?.owner ?? ""));
       }
       for (const node of this.#received.keys()) {
         if (!owners.has(node)) this.#received.delete(node);
@@ -379,7 +375,10 @@ export class Watches {
     this.#lastEvent = Math.max(this.#lastEvent, audience.last + 1);
   }
 
-  #unwatch(key: string, node = nodeOf(this.#entryOf(key)?.owner ?? "")): void {
+  #unwatch(
+    key: string,
+    node = nodeOf(this.#context.table.entryOf(key)?.owner ?? ""),
+  ): void {
     const { scope, exchange } = this.#context;
     if (node === scope.id) this.#leave(key, node);
     else exchange.tell(node, this.#kinds.unwatch, (to) => writeName(to, key));
@@ -403,7 +402,7 @@ export class Watches {
     const received = { session, from: count - added, count };
     this.#received.set(node, received);
     for (const [key, watch] of this.#watches) {
-      const owner = this.#entryOf(key)?.owner ?? "";
+      const owner = this.#context.table.entryOf(key)?.owner ?? "";
       if (nodeOf(owner) === node) this.#restart(key, watch, () => true);
     }
     return received;
@@ -494,7 +493,8 @@ export class Watches {
   /** Returns false if there is another owner, or if events after the state are lost. */
   #isCurrent(key: string, state: WatchedState): boolean {
     const { from } = this.#check(state.owner, state, 0);
-    return from <= state.count && state.epoch === this.#entryOf(key)?.epoch;
+    return from <= state.count &&
+      state.epoch === this.#context.table.entryOf(key)?.epoch;
   }
 
   #started(
@@ -537,7 +537,7 @@ export class Watches {
 
   async #ask(key: string, timeout: number): Promise<WatchedState | null> {
     const { table, owners, scope } = this.#context;
-    const entry = this.#entryOf(key);
+    const entry = this.#context.table.entryOf(key);
     if (!entry || entry.owner === "") return null;
     const { epoch } = entry;
     const partition = partitionOf(key, table.current?.partitions.length ?? 1);
@@ -560,11 +560,6 @@ export class Watches {
     if (typeof reply === "string") return null;
     const result = node === scope.id ? reply : encodedIn(bytesOf(reply));
     return { ...before, owner: node, epoch, result };
-  }
-
-  #entryOf(key: string): PartitionEntry | undefined {
-    const partitions = this.#context.table.current?.partitions ?? [];
-    return partitions[partitionOf(key, partitions.length)];
   }
 
   #run(handle: () => unknown): void {

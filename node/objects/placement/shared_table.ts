@@ -27,7 +27,12 @@ import {
 import type { Exchange, ExchangeEvents } from "../peers/exchange.ts";
 import { isAway } from "../../behaviours/members.ts";
 import { highestEpoch, withMinEpoch } from "./restore.ts";
-import { nodeOf, type ObjectTable } from "./table.ts";
+import {
+  nodeOf,
+  type ObjectTable,
+  type PartitionEntry,
+  partitionOf,
+} from "./table.ts";
 import { keepComparing } from "./table_comparison.ts";
 import { withCheckedMarks } from "./table_labels.ts";
 
@@ -118,6 +123,12 @@ export class SharedTable {
   /** Number of the newest table. */
   get number(): number {
     return this.current?.number ?? 0;
+  }
+
+  /** Returns the entry of the partition of a key; `undefined` without a table. */
+  entryOf(key: string): PartitionEntry | undefined {
+    const partitions = this.current?.partitions ?? [];
+    return partitions[partitionOf(key, partitions.length)];
   }
 
   /** Sends a node the table if it has an older one, and asks for its table if that is newer. */
