@@ -5,24 +5,23 @@
 
 /** Expensive tests that resemble each other. */
 interface Kind {
-  readonly files: RegExp;
-  /** Those of the files that the gate runs, by their names without the folder and `_test.ts`. */
+  readonly folder: string;
+  /** Those of its files that the gate runs, by their names without the folder and `_test.ts`. */
   readonly gate: readonly string[];
 }
 
 /** The kinds of which the gate runs only a part. */
 export const KINDS: Readonly<Record<string, Kind>> = {
   "kills, pauses and deploys of real servers": {
-    files:
-      /^tests\/(?:\w+_chaos|coordination|exits|graceful_deploys|ledger|objects|processes|shop|workflows_orders)_test/,
+    folder: "tests/chaos/",
     gate: ["ledger_chaos"],
   },
   "network namespaces": {
-    files: /^tests\/(?:deployment|isolated_tiers|networks)_test/,
-    gate: ["deployment"],
+    folder: "tests/namespaces/",
+    gate: ["deployment", "moved_host"],
   },
   "two releases in a cluster": {
-    files: /^tests\/\w*upgrade_test/,
+    folder: "tests/upgrades/",
     gate: [
       "features_upgrade",
       "objects_upgrade",
@@ -32,7 +31,7 @@ export const KINDS: Readonly<Record<string, Kind>> = {
     ],
   },
   "examples": {
-    files: /^examples\/tests\//,
+    folder: "examples/tests/",
     gate: [
       "arguments",
       "browser",
@@ -44,7 +43,7 @@ export const KINDS: Readonly<Record<string, Kind>> = {
       "runtimes",
     ],
   },
-  "benchmarks": { files: /^bench\//, gate: ["figures", "programs"] },
+  "benchmarks": { folder: "bench/", gate: ["figures", "programs"] },
 };
 
 /** Other files that the gate leaves out. */
@@ -52,9 +51,9 @@ export const LONG: readonly string[] = [
   // The gate has shorter backups and restores.
   "devts/backup/long_queue_test.ts",
   "devts/backup/snapshot_test.ts",
-  "tests/command_layers_test.ts",
-  "tests/long_backup_test.ts",
-  "tests/move_test.ts",
+  "tests/features/command_layers_test.ts",
+  "tests/storage/long_backup_test.ts",
+  "tests/storage/move_test.ts",
   // Long scenarios of complete parts.
   "devts/adapters/bull_board_test.ts",
   "devts/adapters/rate_limit_options_test.ts",
@@ -65,7 +64,7 @@ export const LONG: readonly string[] = [
   "routing/flood/path_test.ts",
   "routing/gossip/gossip_test.ts",
   "routing/nats/nats_test.ts",
-  "tests/jetstream_test.ts",
+  "tests/network/jetstream_test.ts",
   "tools/pictures_test.ts",
   "transport/quic_test.ts",
   // Further programs around features that the gate tests directly.
@@ -76,15 +75,15 @@ export const LONG: readonly string[] = [
   "devts/postgres/relay/conformance_test.ts",
   "devts/rate_limit/stored/restarts_test.ts",
   "node/objects/tests/stand_ins_test.ts",
-  "tests/definitions_compiler_test.ts",
-  "tests/gateway_proxies_test.ts",
-  "tests/ledger_example_test.ts",
-  "tests/tiers_test.ts",
+  "tests/features/definitions_compiler_test.ts",
+  "tests/network/gateway_proxies_test.ts",
+  "tests/manual/ledger_example_test.ts",
+  "tests/manual/tiers_test.ts",
   // The gate simulates smaller applications.
   "examples/marketplace/simulation_test.ts",
   "tests/simulation/simulated_marketplace_test.ts",
   // It tests the random programs, and not this release.
-  "tests/released_breaks_test.ts",
+  "tests/released/released_breaks_test.ts",
   // Costs, not results.
   "devts/postgres/old_snapshots_test.ts",
   "node/objects/tests/many_features_test.ts",
@@ -93,6 +92,8 @@ export const LONG: readonly string[] = [
 /** Returns true if the gate runs a file. */
 export function isInGate(path: string): boolean {
   if (LONG.includes(path)) return false;
-  const kind = Object.values(KINDS).find(({ files }) => files.test(path));
+  const kind = Object.values(KINDS).find(({ folder }) =>
+    path.startsWith(folder)
+  );
   return kind?.gate.some((name) => path.endsWith(`/${name}_test.ts`)) ?? true;
 }

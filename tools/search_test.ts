@@ -135,7 +135,7 @@ const LEFT_OUT: Readonly<Record<string, string>> = {
   "node/testing_test.ts": "tests the simulator",
   "node/tests/simulated_test.ts": "fixed scenarios",
   "routing/sim/simulate_test.ts": "tests the simulator",
-  "tests/nats_test.ts": "real servers",
+  "tests/network/nats_test.ts": "real servers",
 };
 
 Deno.test("each simulation and property test takes part in the search", async () => {

@@ -3,7 +3,7 @@ import { reportSkips, type Skip } from "./skips.ts";
 
 const COMPLETE = { missing: [], hasRuntimes: false };
 const RUNTIMES: Skip = {
-  file: "tests/runtimes_test.ts",
+  file: "tests/runtimes/runtimes_test.ts",
   name: "one cluster of all",
 };
 

@@ -5,7 +5,7 @@ import {
   assertMatch,
   assertRejects,
 } from "@std/assert";
-import { mutantTest } from "../../node/coordination/tests/_mutant.ts";
+import { mutantTest } from "../../tests/harness/_mutant.ts";
 import { eventually } from "../../node/tests/_support.ts";
 import { RetryLater } from "../jobs/mod.ts";
 import { Postgres, POSTGRES_BIN, sql } from "../postgres/_server.ts";

@@ -1,4 +1,4 @@
-/** Clients that share a connection as the tabs of a browser do. `tests/gateway_proxies_test.ts` has real tabs. */
+/** Clients that share a connection as the tabs of a browser do. `tests/network/gateway_proxies_test.ts` has real tabs. */
 import { assertEquals } from "@std/assert";
 import { type App, Heard, startApp, until } from "../gateway/_app.ts";
 import { Transport } from "./transport.ts";

@@ -36,7 +36,7 @@ import {
   RequestError,
 } from "../../mod.ts";
 import { createNode as createPageNode } from "./browser.ts";
-import { Changes, reportingCloses } from "../../tests/_support.ts";
+import { Changes, reportingCloses } from "../../tests/harness/_support.ts";
 
 interface Events {
   say(text: string): void;

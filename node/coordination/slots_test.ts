@@ -4,7 +4,7 @@ import { seededRandom, VirtualClock } from "@devts/routing/testing";
 import { testSeeds } from "../../tests/harness/seeds.ts";
 import { pass, passFor } from "../tests/_support.ts";
 import { RegisterHistory } from "./suites/history.ts";
-import { mutantTest, type Mutation } from "./tests/_mutant.ts";
+import { mutantTest, type Mutation } from "../../tests/harness/_mutant.ts";
 import { CoordinationError } from "./errors.ts";
 import { SlotRegisters, type SlotStore, type StoredSlot } from "./slots.ts";
 

@@ -8,7 +8,7 @@ import { pause } from "@devts/routing/clock";
 import { seededRandom, VirtualClock } from "@devts/routing/testing";
 import { faultTest } from "../../tools/_depth.ts";
 import { ARE_USUAL_SEEDS, testSeedLoop } from "../../tests/harness/seeds.ts";
-import { mutantTest } from "../coordination/tests/_mutant.ts";
+import { mutantTest } from "../../tests/harness/_mutant.ts";
 import { isOk, type Term } from "../objects/wire/replica.ts";
 import { Log } from "../tests/_support.ts";
 import type { SchemaFault } from "./_contents.ts";
@@ -158,7 +158,7 @@ const MUTATIONS: Readonly<Record<string, [code: string, fault: string]>> = {
 for (const [name, [code, fault]] of Object.entries(MUTATIONS)) {
   Deno.test(mutantTest(
     `the simulation finds a lease that ${name}`,
-    { folder: "../../database/", file: "shared_lease.ts", code, fault },
+    { folder: "node/database/", file: "shared_lease.ts", code, fault },
     ["shared_lease.ts"],
     async (mutant) => {
       await assertFound({ SharedLease, ...mutant });

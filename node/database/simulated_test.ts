@@ -3,7 +3,7 @@ import { assertRejects } from "@std/assert";
 import { faultTest } from "../../tools/_depth.ts";
 import { testSeeds } from "../../tests/harness/seeds.ts";
 import { coordination } from "../coordination/coordination.ts";
-import { mutantTest, type Mutation } from "../coordination/tests/_mutant.ts";
+import { mutantTest, type Mutation } from "../../tests/harness/_mutant.ts";
 import { KeyedObject } from "../objects/api/keyed_object.ts";
 import { internalObjects } from "../objects/objects.ts";
 import type { SchemaFault } from "./_contents.ts";
@@ -57,13 +57,16 @@ for (const [fault, finding] of SCHEMA_FAULTS) {
   );
 }
 
-const COORDINATION = { folder: "../", modules: ["coordination.ts"] };
+const COORDINATION = {
+  folder: "node/coordination/",
+  modules: ["coordination.ts"],
+};
 const OBJECTS = {
-  folder: "../../objects/",
+  folder: "node/objects/",
   modules: ["keyed_object.ts", "objects.ts"],
 };
 const DATABASE = {
-  folder: "../../database/",
+  folder: "node/database/",
   modules: ["instance.ts", "connection.ts"],
 };
 

@@ -4,7 +4,7 @@ import { heartbeat } from "@devts/routing/heartbeat";
 import { pathRouter } from "@devts/routing/path";
 import { type VirtualMachine, VirtualNetwork } from "@devts/routing/testing";
 import type { Scope } from "../behaviours/scope.ts";
-import { mutantTest, type Mutation } from "../coordination/tests/_mutant.ts";
+import { mutantTest, type Mutation } from "../../tests/harness/_mutant.ts";
 import { MemoryDatabase } from "../database/_memory.ts";
 import { connectionOf, databaseStorage } from "../database/connection.ts";
 import { Node } from "../node.ts";
@@ -449,7 +449,7 @@ for (const [name, [check, file, code, fault]] of Object.entries(RULES)) {
     file,
     code,
     fault,
-    folder: "../../processes/",
+    folder: "node/processes/",
   };
   Deno.test(mutantTest(
     `the test finds a broken rule: ${name}`,

@@ -7,7 +7,7 @@ import {
   AssertionError,
   assertThrows,
 } from "@std/assert";
-import { mutantTest } from "../coordination/tests/_mutant.ts";
+import { mutantTest } from "../../tests/harness/_mutant.ts";
 import { flip, tempFolder } from "./_files.ts";
 import { packRows, type RawRow, unpackRows } from "./packed.ts";
 import { ensureTable } from "./sqlite_checksums.ts";
@@ -416,7 +416,7 @@ const FAULTS: Record<
 for (const [name, [module, code, fault, test]] of Object.entries(FAULTS)) {
   Deno.test(mutantTest(
     `a table returns wrong rows if ${name}`,
-    { file: `sqlite_${module}.ts`, folder: "../../storage/", code, fault },
+    { file: `sqlite_${module}.ts`, folder: "node/storage/", code, fault },
     ["sqlite_rows.ts"],
     (mutant) => {
       // It is a copy of that module.

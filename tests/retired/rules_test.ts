@@ -20,10 +20,7 @@ import {
   InventoryClient,
   inventoryOf,
 } from "../../node/objects/tests/_internals.ts";
-import {
-  mutantTest,
-  type Mutation,
-} from "../../node/coordination/tests/_mutant.ts";
+import { mutantTest, type Mutation } from "../harness/_mutant.ts";
 import { Log } from "../../node/tests/_support.ts";
 import { Account, SECRET, shopOf } from "./_shop.ts";
 
@@ -304,7 +301,7 @@ const RULES: Readonly<
 
 for (const [rule, { check, ...fault }] of Object.entries(RULES)) {
   Deno.test(rule, () => check(new World()));
-  const folder = "../../objects/inventory/";
+  const folder = "node/objects/inventory/";
   Deno.test(mutantTest(
     `the test finds a broken rule: ${rule}`,
     { ...fault, folder },

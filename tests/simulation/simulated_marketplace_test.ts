@@ -1,7 +1,7 @@
 /** Aims the faults and cancels of the marketplace's simulation at its payouts. */
 import { SimulationError } from "@devts/devts/testing";
 import { assert, assertMatch, assertRejects } from "@std/assert";
-import { mutantTest } from "../../node/coordination/tests/_mutant.ts";
+import { mutantTest } from "../harness/_mutant.ts";
 import { simulateMarketplace } from "../../examples/tests/_marketplace.ts";
 import { testSeeds } from "../harness/seeds.ts";
 
@@ -22,7 +22,7 @@ testSeeds(
 Deno.test(mutantTest(
   "the simulation finds a payout whose transfer is not shielded",
   {
-    folder: import.meta.resolve("../../examples/marketplace/"),
+    folder: "examples/marketplace/",
     file: "sellers.ts",
     code: "step.shielded.call(",
     fault: "step.call(",

@@ -16,7 +16,7 @@ import { fileAt, resolver } from "./sources.mjs";
 /** Time limit of a file, in ms. */
 const LIMIT = 600_000;
 const FILES =
-  "{devts/adapters/*,devts/define/tests/{define,errors},devts/workflows/{run/races,tests/{steps,runs}},tests/{messaging,web_pages},devts/compose/{secure,identity},transport/{_server_socket,memory,tcp,tls,tls_way,websocket,node_http,node_descriptors,framing,combine,certificates},node/tests/{close,deliver,drain,hostile,join},node/storage/*,node/objects/owner/calls/outgoing_calls}_test.ts";
+  "{devts/adapters/*,devts/define/tests/{define,errors},devts/workflows/{run/races,tests/{steps,runs}},tests/network/{messaging,web_pages},devts/compose/{secure,identity},transport/{_server_socket,memory,tcp,tls,tls_way,websocket,node_http,node_descriptors,framing,combine,certificates},node/tests/{close,deliver,drain,hostile,join},node/storage/*,node/objects/owner/calls/outgoing_calls}_test.ts";
 
 /** Makes tests import the replacement of `Deno`. */
 const standIn = {

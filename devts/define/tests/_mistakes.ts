@@ -1,4 +1,4 @@
-/** Mistakes that must not compile. `tests/definitions_compiler_test.ts` checks that each error has the text in backticks. */
+/** Mistakes that must not compile. `tests/features/definitions_compiler_test.ts` checks that each error has the text in backticks. */
 import type { Node } from "@devts/node";
 import { KeyedObject } from "@devts/node/objects";
 import { DefinedObject, mount } from "../mod.ts";

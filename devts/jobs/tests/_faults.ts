@@ -1,9 +1,6 @@
 /** Tests a rule with a scenario, and the scenario with a planted fault. */
 import { assertRejects } from "@std/assert";
-import {
-  mutantTest,
-  type Mutation,
-} from "../../../node/coordination/tests/_mutant.ts";
+import { mutantTest, type Mutation } from "../../../tests/harness/_mutant.ts";
 import { jobsWith } from "../jobs.ts";
 
 /** Defines two tests: that the scenario passes, and that it fails with the fault. */
@@ -15,7 +12,7 @@ export function testRule(
   Deno.test(name, () => scenario(jobsWith));
   Deno.test(mutantTest(
     `the test finds a broken rule: ${name}`,
-    { ...fault, folder: "../../../devts/jobs/" },
+    { ...fault, folder: "devts/jobs/" },
     ["jobs.ts"],
     // The same module, with one change.
     (mutant) =>

@@ -3,7 +3,7 @@ import { assert, assertEquals, assertRejects } from "@std/assert";
 import type { Scope } from "@devts/node";
 import { KeyedObject } from "@devts/node/objects";
 import { singleObject } from "@devts/node/objects/factories/internal";
-import type { Mutation } from "../../../node/coordination/tests/_mutant.ts";
+import type { Mutation } from "../../../tests/harness/_mutant.ts";
 import type { jobsWith } from "../jobs.ts";
 import type { Sizes } from "../owner/sizes.ts";
 import type { AddOptions, Jobs, JobsOptions } from "../types.ts";

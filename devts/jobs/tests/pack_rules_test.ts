@@ -3,7 +3,7 @@ import { assert, assertEquals, assertRejects } from "@std/assert";
 import type { Scope } from "@devts/node";
 import { KeyedObject, type Remote } from "@devts/node/objects";
 import { singleObject } from "@devts/node/objects/factories/internal";
-import type { Mutation } from "../../../node/coordination/tests/_mutant.ts";
+import type { Mutation } from "../../../tests/harness/_mutant.ts";
 import { jobsWith } from "../jobs.ts";
 import type { NewJob, Task } from "../messages.ts";
 import { Packs } from "../owner/packs/packs.ts";

@@ -1,10 +1,7 @@
 /** Queues with `fair`: against the model, and in scenarios that each find a planted fault. */
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { testSeeds } from "../../../tests/harness/seeds.ts";
-import {
-  mutantTest,
-  type Mutation,
-} from "../../../node/coordination/tests/_mutant.ts";
+import { mutantTest, type Mutation } from "../../../tests/harness/_mutant.ts";
 import { jobsWith } from "../jobs.ts";
 import { SIZES, type Sizes } from "../owner/sizes.ts";
 import type { AddOptions } from "../types.ts";
@@ -160,7 +157,7 @@ for (const [name, [check, sizes, fault]] of Object.entries(RULES)) {
     `the test finds a broken rule: ${name}`,
     {
       ...fault,
-      folder: "../../../devts/jobs/",
+      folder: "devts/jobs/",
     },
     ["jobs.ts"],
     async (mutant) => {

@@ -1,10 +1,7 @@
 /** Compares queues with their model, and plants a fault for each rule of long queues. `SEEDS=1000` runs many seeds. */
 import { assert } from "@std/assert";
 import { ARE_USUAL_SEEDS, testSeeds } from "../../../tests/harness/seeds.ts";
-import {
-  mutantTest,
-  type Mutation,
-} from "../../../node/coordination/tests/_mutant.ts";
+import { mutantTest, type Mutation } from "../../../tests/harness/_mutant.ts";
 import { jobsWith } from "../jobs.ts";
 import { SIZES, type Sizes } from "../owner/sizes.ts";
 import { TINY } from "./_database_cluster.ts";
@@ -164,7 +161,7 @@ const FAULTS: Readonly<Record<string, readonly [number, Mutation, Sizes?]>> = {
 };
 
 for (const [name, [first, fault, sizes = TINY]] of Object.entries(FAULTS)) {
-  const folder = "../../../devts/jobs/";
+  const folder = "devts/jobs/";
   Deno.test(mutantTest(
     `the simulation finds ${name}`,
     { ...fault, folder },

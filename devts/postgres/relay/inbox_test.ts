@@ -2,7 +2,7 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { seededRandom, VirtualClock } from "@devts/routing/testing";
 import { testSeeds } from "../../../tests/harness/seeds.ts";
-import { mutantTest } from "../../../node/coordination/tests/_mutant.ts";
+import { mutantTest } from "../../../tests/harness/_mutant.ts";
 import { type Fate, MemoryRelay } from "./_memory_store.ts";
 import { Inbox } from "./inbox.ts";
 import { bodyOf, writePacket } from "./segments.ts";
@@ -258,7 +258,7 @@ for (const [rule, [check, file, code, fault]] of Object.entries(RULES)) {
   Deno.test(`rule ${rule}`, async () => {
     await check(await pairOf(Inbox));
   });
-  const folder = "../../../devts/postgres/relay/";
+  const folder = "devts/postgres/relay/";
   Deno.test(mutantTest(
     `the test finds a broken rule ${rule}`,
     { file, code, fault, folder },

@@ -1,4 +1,4 @@
-/** Runs the promises of `once` with the real libraries. `tests/once_runtimes_test.ts` adds `Bun.SQL` and other versions. */
+/** Runs the promises of `once` with the real libraries. `tests/runtimes/once_runtimes_test.ts` adds `Bun.SQL` and other versions. */
 import { AssertionError } from "node:assert";
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { PGlite } from "@electric-sql/pglite";
@@ -8,7 +8,7 @@ import postgresJs from "postgres";
 import { createNode } from "@devts/devts";
 import { systemClock } from "@devts/routing/clock";
 import { nextTurn, propertiesOf } from "@devts/node/internal";
-import { mutantTest } from "../../../node/coordination/tests/_mutant.ts";
+import { mutantTest } from "../../../tests/harness/_mutant.ts";
 import { eventually, Log } from "../../../node/tests/_support.ts";
 import { jobs } from "../../jobs/mod.ts";
 import { prismaClient, type PrismaTransaction } from "../_prisma.ts";
@@ -253,7 +253,7 @@ Deno.test({
   async fn(test) {
     await using server = await Postgres.start();
     for (const [name, scenario, file, code, fault] of FAULTS) {
-      const folder = "../../../devts/postgres/";
+      const folder = "devts/postgres/";
       await test.step(mutantTest(
         `${name}: ${code}`,
         { file, code, fault, folder },

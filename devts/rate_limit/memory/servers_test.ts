@@ -9,10 +9,7 @@ import {
   VirtualNetwork,
 } from "@devts/routing/testing";
 import { ARE_USUAL_SEEDS, testSeeds } from "../../../tests/harness/seeds.ts";
-import {
-  mutantTest,
-  type Mutation,
-} from "../../../node/coordination/tests/_mutant.ts";
+import { mutantTest, type Mutation } from "../../../tests/harness/_mutant.ts";
 import { GUEST, protocolWithGuest } from "../../../node/tests/_guests.ts";
 import { type RateLimit, rateLimit } from "../mod.ts";
 import { CALL, MERGE } from "./messages.ts";
@@ -303,7 +300,7 @@ const FAULTS: readonly [Omit<Mutation, "folder">, typeof deploy][] = [
 ];
 
 for (const [mutation, scenario] of FAULTS) {
-  const folder = "../../../devts/rate_limit/";
+  const folder = "devts/rate_limit/";
   Deno.test(mutantTest(
     `the test finds ${mutation.fault} in place of ${mutation.code}`,
     { ...mutation, folder },

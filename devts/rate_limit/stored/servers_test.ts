@@ -9,10 +9,7 @@ import {
   VirtualNetwork,
 } from "@devts/routing/testing";
 import { testSeeds } from "../../../tests/harness/seeds.ts";
-import {
-  mutantTest,
-  type Mutation,
-} from "../../../node/coordination/tests/_mutant.ts";
+import { mutantTest, type Mutation } from "../../../tests/harness/_mutant.ts";
 import { type RateLimit, rateLimit } from "../mod.ts";
 
 const SERVERS = ["a", "b", "c", "d"];
@@ -109,7 +106,7 @@ testSeeds(
 );
 
 for (const { code, fault } of FAULTS) {
-  const folder = "../../../devts/rate_limit/";
+  const folder = "devts/rate_limit/";
   const mutation = { file: "count.ts", code, fault, folder };
   Deno.test(mutantTest(
     `the test finds ${fault} in place of ${code}`,

@@ -6,10 +6,7 @@ import {
   assertStringIncludes,
   assertThrows,
 } from "@std/assert";
-import {
-  mutantTest,
-  type Mutation,
-} from "../../../node/coordination/tests/_mutant.ts";
+import { mutantTest, type Mutation } from "../../../tests/harness/_mutant.ts";
 import { segmentsOf } from "../../../node/objects/tests/_owner_parts.ts";
 import { checkPage } from "../client/cursor.ts";
 import { topic } from "../mod.ts";
@@ -718,8 +715,8 @@ for (const [name, [check, mutation]] of Object.entries(RULES)) {
   Deno.test(name, () => check(REAL));
   const isOfObjects = mutation.file === "segments.ts";
   const place = isOfObjects
-    ? { folder: "../../objects/owner/" }
-    : { folder: "../../../devts/", only: ["work/attempts/", "topics/"] };
+    ? { folder: "node/objects/owner/" }
+    : { folder: "devts/", only: ["work/attempts/", "topics/"] };
   Deno.test(mutantTest(
     `the test finds a broken rule: ${name}`,
     { ...mutation, ...place },

@@ -10,7 +10,7 @@ import {
   type Mutant,
   mutantTest,
   type Mutation,
-} from "../../../node/coordination/tests/_mutant.ts";
+} from "../../../tests/harness/_mutant.ts";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { MemoryFile } from "../../backup/_memory_file.ts";

@@ -19,7 +19,7 @@ import {
   type EffectRequest,
   repeatsOf,
 } from "@devts/node/internal";
-import { mutantTest } from "../../../node/coordination/tests/_mutant.ts";
+import { mutantTest } from "../../../tests/harness/_mutant.ts";
 import { eventually, Log } from "../../../node/tests/_support.ts";
 import { faultTest, type Test } from "../../../tools/_depth.ts";
 import { metricsOf } from "../../inspect/metrics.ts";
@@ -1415,7 +1415,7 @@ function stepOf(
     : [`${FOLDERS[part]}/`, "work/"];
   return mutantTest(
     name,
-    { code, fault, file, folder: "../../../devts/", only },
+    { code, fault, file, folder: "devts/", only },
     [part === "postgres" ? "postgres/mod.ts" : `${part}.ts`],
     (mutant) => finds({ ...REAL, [part]: mutant[part] }),
   );

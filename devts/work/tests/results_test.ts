@@ -1,4 +1,4 @@
-/** What becomes of the results and errors of steps and jobs. `tests/libraries_test.ts` has those of real libraries. */
+/** What becomes of the results and errors of steps and jobs. `tests/features/libraries_test.ts` has those of real libraries. */
 import {
   assert,
   assertEquals,

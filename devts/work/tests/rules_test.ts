@@ -129,7 +129,7 @@ function plantedIn<F>(
   const only = ["work/workers/", "work/attempts/", folder];
   return faults.map(([name, file, code, fault]) => ({
     name,
-    mutation: { file, code, fault, folder: "../../../devts/", only },
+    mutation: { file, code, fault, folder: "devts/", only },
     modules: [`${entry}.ts`],
     featureOf(parts) {
       assert(typeof parts[entry] === "function");
@@ -309,7 +309,7 @@ testWork("alarms", {
   },
   faults: ALARM_FAULTS.map(([name, file, code, fault]) => ({
     name,
-    mutation: { file, code, fault, folder: "../../objects/" },
+    mutation: { file, code, fault, folder: "node/objects/" },
     modules: ["objects.ts", "keyed_object.ts"],
     featureOf: (parts) => alarmOf({ ...objectParts, ...parts }),
   })),

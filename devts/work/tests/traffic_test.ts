@@ -5,7 +5,7 @@ import { databaseStorage } from "@devts/node/internal";
 import { simulatedParts } from "@devts/node/testing";
 import { pathRouter } from "@devts/routing/path";
 import { type VirtualMachine, VirtualNetwork } from "@devts/routing/testing";
-import { mutantTest } from "../../../node/coordination/tests/_mutant.ts";
+import { mutantTest } from "../../../tests/harness/_mutant.ts";
 import { MemoryDatabase } from "../../../node/database/_memory.ts";
 import { jobs } from "../../jobs/jobs.ts";
 import { topic } from "../../topics/topic.ts";
@@ -250,7 +250,7 @@ for (const [name, [check, file, code, fault]] of Object.entries(RULES)) {
   const only = ["work/workers/", "jobs/", "topics/"];
   Deno.test(mutantTest(
     `the test finds a broken rule: ${name}`,
-    { file, code, fault, only, folder: "../../../devts/" },
+    { file, code, fault, only, folder: "devts/" },
     ["jobs.ts", "topic.ts"],
     (mutant) => assertRejects(() => check({ ...REAL, ...mutant }, new World())),
   ));

@@ -1,6 +1,6 @@
 /** Tests a rule with a scenario, and the scenario with a planted fault. */
 import { AssertionError, assertRejects } from "@std/assert";
-import { mutantTest } from "../../../node/coordination/tests/_mutant.ts";
+import { mutantTest } from "../../../tests/harness/_mutant.ts";
 import type { workflowWith } from "../workflow.ts";
 import { Lab } from "./_lab.ts";
 
@@ -19,7 +19,7 @@ export function testRule(name: string, scenario: Scenario, fault: Fault): void {
     await using lab = new Lab();
     await scenario(lab);
   });
-  const folder = "../../../devts/workflows/";
+  const folder = "devts/workflows/";
   Deno.test(mutantTest(
     `the test finds a broken rule: ${name}`,
     { ...fault, folder },

@@ -1,7 +1,7 @@
 /** `step.call` and `publish` in virtual time, with faults. The test runs a few seeds; `SEEDS=1000` runs many. */
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { testSeeds } from "../../../tests/harness/seeds.ts";
-import { mutantTest } from "../../../node/coordination/tests/_mutant.ts";
+import { mutantTest } from "../../../tests/harness/_mutant.ts";
 import { LENIENT, SAFE } from "../rule_sets.ts";
 import { Runner } from "../run/runner.ts";
 import { workflowWith } from "../workflow.ts";
@@ -133,7 +133,7 @@ const RULES: Readonly<
 for (
   const [rule, [file, code, fault, kind, symptom]] of Object.entries(RULES)
 ) {
-  const folder = "../../../devts/workflows/";
+  const folder = "devts/workflows/";
   Deno.test(mutantTest(
     `the simulation finds a fault in rule ${rule}`,
     { file, code, fault, folder },

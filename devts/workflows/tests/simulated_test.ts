@@ -1,7 +1,7 @@
 /** Workflows in virtual time, with faults. The test runs a few seeds; `SEEDS=1000` runs many. */
 import { assertMatch } from "@std/assert";
 import { testSeeds } from "../../../tests/harness/seeds.ts";
-import { mutantTest } from "../../../node/coordination/tests/_mutant.ts";
+import { mutantTest } from "../../../tests/harness/_mutant.ts";
 import { workflowWith } from "../workflow.ts";
 import { type Script, simulate } from "./_simulation.ts";
 
@@ -291,7 +291,7 @@ const RULES: Readonly<
 for (
   const [rule, [file, code, fault, expected, script]] of Object.entries(RULES)
 ) {
-  const folder = "../../../devts/workflows/";
+  const folder = "devts/workflows/";
   Deno.test(mutantTest(
     `the simulation finds a fault in rule ${rule}`,
     { file, code, fault, folder },

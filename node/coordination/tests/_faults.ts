@@ -1,5 +1,5 @@
 /** Faults that the simulations must find: each breaks one rule of the protocol. */
-import type { Mutation } from "./_mutant.ts";
+import type { Mutation } from "../../../tests/harness/_mutant.ts";
 
 /** A broken rule, and the first seed that is tried to find it. */
 export interface PlantedFault extends Mutation {

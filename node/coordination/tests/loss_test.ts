@@ -11,7 +11,7 @@ import {
   encodeVoteAnswer,
 } from "../wire/voter_messages.ts";
 import { MachineRun, passTime } from "./_machine.ts";
-import { mutantTest, type Mutation } from "./_mutant.ts";
+import { mutantTest, type Mutation } from "../../../tests/harness/_mutant.ts";
 import { hasVoters, type VoterParts } from "./_voters.ts";
 import { Ballots } from "../paxos/ballots.ts";
 import { newCounts } from "../counters.ts";

@@ -12,7 +12,7 @@ import {
   type PlantedFault,
   VOTER_FAULTS,
 } from "./_faults.ts";
-import { mutantTest } from "./_mutant.ts";
+import { mutantTest } from "../../../tests/harness/_mutant.ts";
 import { type LeaseParts, runLeases } from "./_leases.ts";
 import { hasVoters, runVoters } from "./_voters.ts";
 import { VoterRegisters } from "../paxos/voters.ts";

@@ -1,7 +1,7 @@
 /** The rules of backups and restores of large keys, each with a planted fault that its test must find. */
 import { msgpackr } from "@devts/protocol/msgpackr";
 import { assert, assertEquals, assertLess, assertRejects } from "@std/assert";
-import { mutantTest, type Mutation } from "../../coordination/tests/_mutant.ts";
+import { mutantTest, type Mutation } from "../../../tests/harness/_mutant.ts";
 import { shelfOf, stateOf } from "../cold/_shelf.ts";
 import { KeyedObject } from "../api/keyed_object.ts";
 import { OwnedPartition } from "../owner/partition.ts";
@@ -610,7 +610,7 @@ for (const [name, { check, fault }] of Object.entries(RULES)) {
   Deno.test(name, () => check(PARTS));
   Deno.test(mutantTest(
     `the test finds a broken rule: ${name}`,
-    { ...fault, folder: "../../objects/" },
+    { ...fault, folder: "node/objects/" },
     MODULES,
     async (parts) => {
       // The same modules, with one change.

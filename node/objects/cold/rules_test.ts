@@ -1,6 +1,6 @@
 /** The rules of keys that are partly loaded, each with a planted fault that its test must find. */
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { mutantTest, type Mutation } from "../../coordination/tests/_mutant.ts";
+import { mutantTest, type Mutation } from "../../../tests/harness/_mutant.ts";
 import { pass } from "../../tests/_support.ts";
 import { KeyedObject } from "../api/keyed_object.ts";
 import { OwnedPartition } from "../owner/partition.ts";
@@ -348,7 +348,7 @@ for (const [name, { check, fault }] of Object.entries(RULES)) {
   Deno.test(name, () => check(PARTS));
   Deno.test(mutantTest(
     `the test finds a broken rule: ${name}`,
-    { ...fault, folder: "../../objects/" },
+    { ...fault, folder: "node/objects/" },
     MODULES,
     async (parts) => {
       // The same modules, with one change.

@@ -1,7 +1,7 @@
 /** A planted fault for each invariant. The verdict on the history is ignored, so only the invariant can find it. */
 import { assert, fail } from "@std/assert";
 import { faultTest } from "../../../tools/_depth.ts";
-import { mutantTest, type Mutation } from "../../coordination/tests/_mutant.ts";
+import { mutantTest, type Mutation } from "../../../tests/harness/_mutant.ts";
 import { KeyedObject } from "../api/keyed_object.ts";
 import { internalObjects } from "../objects.ts";
 import {
@@ -77,7 +77,7 @@ async function assertFound(
 for (
   const [name, { seed, error, database, ...fault }] of Object.entries(FAULTS)
 ) {
-  const mutation = { ...fault, folder: "../../objects/" };
+  const mutation = { ...fault, folder: "node/objects/" };
   Deno.test(
     mutantTest(`an invariant finds ${name}`, mutation, [
       "keyed_object.ts",

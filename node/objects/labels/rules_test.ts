@@ -7,7 +7,7 @@ import {
   assertRejects,
   assertThrows,
 } from "@std/assert";
-import { mutantTest, type Mutation } from "../../coordination/tests/_mutant.ts";
+import { mutantTest, type Mutation } from "../../../tests/harness/_mutant.ts";
 import { memoryStorage } from "../../storage/memory.ts";
 import { pass, passFor, passUntil } from "../../tests/_support.ts";
 import { World } from "../../tests/_world.ts";
@@ -101,7 +101,7 @@ for (const [name, { check, ...fault }] of Object.entries(RULES)) {
   Deno.test(name, () => check(PARTS));
   Deno.test(mutantTest(
     `the test finds a broken rule: ${name}`,
-    { ...fault, folder: "../../objects/" },
+    { ...fault, folder: "node/objects/" },
     [fault.file],
     (mutant) => {
       assertThrows(() => check({ ...PARTS, ...mutant }), AssertionError);

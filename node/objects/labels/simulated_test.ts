@@ -2,7 +2,7 @@
 import { assertMatch, fail } from "@std/assert";
 import { faultTest } from "../../../tools/_depth.ts";
 import { testSeeds } from "../../../tests/harness/seeds.ts";
-import { mutantTest, type Mutation } from "../../coordination/tests/_mutant.ts";
+import { mutantTest, type Mutation } from "../../../tests/harness/_mutant.ts";
 import { AdminClient } from "../admin/client.ts";
 import { KeyedObject } from "../api/keyed_object.ts";
 import { internalObjects } from "../objects.ts";
@@ -164,7 +164,7 @@ for (
 ) {
   Deno.test(mutantTest(
     `the simulation finds ${name}`,
-    { ...fault, folder: "../../objects/" },
+    { ...fault, folder: "node/objects/" },
     ["keyed_object.ts", "objects.ts", "admin/client.ts"],
     async (parts) => {
       await assertFound(

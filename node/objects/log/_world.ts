@@ -1,7 +1,7 @@
 /** Servers with diaries in virtual time, on a database or on disks. Contains no tests. */
 import { fail } from "@std/assert";
 import { type VirtualMachine, VirtualNetwork } from "@devts/routing/testing";
-import { mutantTest, type Mutation } from "../../coordination/tests/_mutant.ts";
+import { mutantTest, type Mutation } from "../../../tests/harness/_mutant.ts";
 import { MemoryDatabase } from "../../database/_memory.ts";
 import { databaseStorage } from "../../database/connection.ts";
 import { Node } from "../../node.ts";
@@ -27,7 +27,7 @@ export function testFault(
   check: (parts: Parts) => Promise<unknown>,
 ): void {
   const modules = ["log_object.ts", "key_store.ts", "objects.ts"];
-  const mutation = { ...fault, folder: "../../objects/" };
+  const mutation = { ...fault, folder: "node/objects/" };
   Deno.test(
     mutantTest(name, mutation, modules, (parts) => check(parts as Parts)),
   );

@@ -1,6 +1,6 @@
 /** Logs on servers in virtual time: growing from one to three, and races that the simulation seldom hits. */
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
-import type { Mutation } from "../../coordination/tests/_mutant.ts";
+import type { Mutation } from "../../../tests/harness/_mutant.ts";
 import { PARTS, type Parts, testFault, World } from "./_world.ts";
 
 const THREE = ["a", "b", "c"];

@@ -1,7 +1,7 @@
 /** The simulation of logs, and a planted fault for each rule in `README.md` that it must find. `SEEDS=1000` runs many seeds. */
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { testSeeds } from "../../../tests/harness/seeds.ts";
-import type { Mutation } from "../../coordination/tests/_mutant.ts";
+import type { Mutation } from "../../../tests/harness/_mutant.ts";
 import { simulate } from "./_simulation.ts";
 import { PARTS, testFault } from "./_world.ts";
 

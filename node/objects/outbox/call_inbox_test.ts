@@ -2,7 +2,7 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { msgpackr } from "@devts/protocol/msgpackr";
 import { seededRandom } from "@devts/routing/testing";
-import { mutantTest } from "../../coordination/tests/_mutant.ts";
+import { mutantTest } from "../../../tests/harness/_mutant.ts";
 import { KeyStore } from "../owner/store/key_store.ts";
 import { WriteNumbers } from "../replication/write_numbers.ts";
 import { CallInbox, hasReceipts, sweepReceipts } from "./call_inbox.ts";
@@ -162,7 +162,7 @@ const RULES: Readonly<Record<string, Rule>> = {
 for (const [name, [check, code, fault]] of Object.entries(RULES)) {
   Deno.test(name, () => check(new Callee(PARTS)));
   const file = "call_inbox.ts";
-  const folder = "../../objects/outbox/";
+  const folder = "node/objects/outbox/";
   Deno.test(mutantTest(
     `the test finds a broken rule: ${name}`,
     { file, code, fault, folder },

@@ -2,7 +2,7 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { msgpackr } from "@devts/protocol/msgpackr";
 import { VirtualClock } from "@devts/routing/testing";
-import { mutantTest, type Mutation } from "../../coordination/tests/_mutant.ts";
+import { mutantTest, type Mutation } from "../../../tests/harness/_mutant.ts";
 import { KeyStore } from "../owner/store/key_store.ts";
 import { WriteNumbers } from "../replication/write_numbers.ts";
 import { type Delivery, Inbox } from "./inbox.ts";
@@ -240,7 +240,7 @@ const RULES: Readonly<Record<string, readonly [Check, Mutation]>> = {
 
 for (const [name, [check, fault]] of Object.entries(RULES)) {
   Deno.test(name, () => check(new Target(PARTS)));
-  const folder = "../../objects/outbox/";
+  const folder = "node/objects/outbox/";
   Deno.test(mutantTest(
     `the test finds a broken rule: ${name}`,
     { ...fault, folder },

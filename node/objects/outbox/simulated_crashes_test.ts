@@ -9,7 +9,7 @@ import {
 } from "@std/assert";
 import { type VirtualMachine, VirtualNetwork } from "@devts/routing/testing";
 import { memoryRegisters } from "../../coordination/memory.ts";
-import { mutantTest } from "../../coordination/tests/_mutant.ts";
+import { mutantTest } from "../../../tests/harness/_mutant.ts";
 import { Node } from "../../node.ts";
 import { Disk } from "../../sim/disk.ts";
 import { simulatedParts } from "../../testing.ts";
@@ -359,7 +359,7 @@ for (const [name, [check, ...faults]] of Object.entries(RULES)) {
   for (const [file, code, fault] of faults) {
     Deno.test(mutantTest(
       `the test finds a fault in ${file}: ${name}`,
-      { file, code, fault, folder: "../../objects/" },
+      { file, code, fault, folder: "node/objects/" },
       ["objects.ts", "keyed_object.ts", "admin/client.ts"],
       (mutant) =>
         assertRejects(

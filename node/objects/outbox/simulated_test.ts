@@ -2,7 +2,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { testSeeds } from "../../../tests/harness/seeds.ts";
 import { memoryRegisters } from "../../coordination/memory.ts";
-import { mutantTest, type Mutation } from "../../coordination/tests/_mutant.ts";
+import { mutantTest, type Mutation } from "../../../tests/harness/_mutant.ts";
 import type { Scope } from "../../behaviours/scope.ts";
 import { simulateStore } from "../../testing.ts";
 import * as keyedObject from "../api/keyed_object.ts";
@@ -198,7 +198,7 @@ const FAULTS: Readonly<Record<string, Mutation & { seed: number }>> = {
 for (const [name, { seed: first, ...fault }] of Object.entries(FAULTS)) {
   Deno.test(mutantTest(
     `the simulation finds it if ${name}`,
-    { ...fault, folder: "../../objects/" },
+    { ...fault, folder: "node/objects/" },
     ["keyed_object.ts", "objects.ts", "inbox.ts", "targets.ts"],
     async (mutant) => {
       const parts: Parts = Object.assign({ ...PARTS }, mutant);

@@ -6,7 +6,7 @@ import {
   assertRejects,
 } from "@std/assert";
 import { TEST_TIME } from "../../common/timed_work.ts";
-import { mutantTest, type Mutation } from "../../coordination/tests/_mutant.ts";
+import { mutantTest, type Mutation } from "../../../tests/harness/_mutant.ts";
 import { memoryStorage } from "../../storage/mod.ts";
 import { passFor } from "../../tests/_support.ts";
 import { virtualWorld, type World } from "../../tests/_world.ts";
@@ -217,7 +217,7 @@ for (const [name, { check, ...fault }] of Object.entries(RULES)) {
   Deno.test(name, () => run(PARTS));
   Deno.test(mutantTest(
     `the test finds a broken rule: ${name}`,
-    { ...fault, folder: "../../objects/" },
+    { ...fault, folder: "node/objects/" },
     ["keyed_object.ts", "defined_rules.ts", "reads.ts", "objects.ts"],
     async (mutant) => {
       await assertRejects(() => run({ ...PARTS, ...mutant }), AssertionError);

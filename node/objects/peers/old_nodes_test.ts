@@ -1,4 +1,4 @@
-/** Which members count as old. `tests/refused_upgrade_test.ts` has the real releases. */
+/** Which members count as old. `tests/upgrades/refused_upgrade_test.ts` has the real releases. */
 import { assertEquals, assertRejects } from "@std/assert";
 import { VirtualNetwork } from "@devts/routing/testing";
 import type { Scope } from "../../behaviours/scope.ts";

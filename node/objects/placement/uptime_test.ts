@@ -1,6 +1,6 @@
 /** The rules of the clock by which ids expire. Each check finds a planted fault. */
 import { assert, assertEquals, assertThrows } from "@std/assert";
-import { mutantTest } from "../../coordination/tests/_mutant.ts";
+import { mutantTest } from "../../../tests/harness/_mutant.ts";
 import { type ObjectTable, servedAt } from "./table.ts";
 import { Uptime } from "./uptime.ts";
 import { decodeTable, encodeTable } from "../wire/object_table.ts";
@@ -142,7 +142,7 @@ const RULES: Record<
 
 for (const [name, [check, code, fault]] of Object.entries(RULES)) {
   Deno.test(name, () => check(new Feature(Uptime)));
-  const [file, folder] = ["uptime.ts", "../../objects/placement/"];
+  const [file, folder] = ["uptime.ts", "node/objects/placement/"];
   Deno.test(mutantTest(
     `the test finds a broken rule: ${name}`,
     { file, code, fault, folder },

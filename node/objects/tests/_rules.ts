@@ -6,7 +6,7 @@ import { assert, assertEquals } from "@std/assert";
 import { systemClock } from "@devts/routing/clock";
 import { VirtualClock } from "@devts/routing/testing";
 import { newCounts } from "../api/counters.ts";
-import type { Mutation } from "../../coordination/tests/_mutant.ts";
+import type { Mutation } from "../../../tests/harness/_mutant.ts";
 import { msgpackr } from "@devts/protocol/msgpackr";
 import { Log, pass, passFor, turns } from "../../tests/_support.ts";
 import { withRandomReads } from "../../storage/random_reads.ts";

@@ -6,7 +6,7 @@ import {
   assertLess,
   assertRejects,
 } from "@std/assert";
-import { mutantTest } from "../../coordination/tests/_mutant.ts";
+import { mutantTest } from "../../../tests/harness/_mutant.ts";
 import { MemoryDatabase } from "../../database/_memory.ts";
 import type { DatabaseBackend } from "../../database/backend.ts";
 import { databaseStorage } from "../../database/connection.ts";
@@ -105,7 +105,7 @@ function rule(
   Deno.test(name, () => run(PARTS));
   Deno.test(mutantTest(
     `the test finds a broken rule: ${name}`,
-    { folder: "../../objects/", file, code, fault },
+    { folder: "node/objects/", file, code, fault },
     ["keyed_object.ts", "objects.ts"],
     async (mutant) => {
       await assertRejects(() => run({ ...PARTS, ...mutant }), AssertionError);

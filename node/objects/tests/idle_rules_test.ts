@@ -1,6 +1,6 @@
 /** Each fact that must wake an idle feature, with a planted fault, in virtual time. */
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { mutantTest, type Mutation } from "../../coordination/tests/_mutant.ts";
+import { mutantTest, type Mutation } from "../../../tests/harness/_mutant.ts";
 import { MemoryDatabase } from "../../database/_memory.ts";
 import { databaseStorage } from "../../database/connection.ts";
 import type { Node } from "../../mod.ts";
@@ -235,7 +235,7 @@ for (const [name, [check, fault]] of Object.entries(RULES)) {
   Deno.test(name, () => run(check, internalObjects));
   Deno.test(mutantTest(
     `the test finds a broken rule: ${name}`,
-    { ...fault, folder: "../../objects/" },
+    { ...fault, folder: "node/objects/" },
     ["objects.ts"],
     async (parts) => {
       assert(hasObjects(parts));

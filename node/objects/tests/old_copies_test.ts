@@ -3,7 +3,7 @@ import { assert, assertEquals, assertRejects } from "@std/assert";
 import { internalsOf } from "../../behaviours/scope_internals.ts";
 import { copyCheckOf } from "../../coordination/copy_check.ts";
 import { coordination } from "../../coordination/mod.ts";
-import { mutantTest } from "../../coordination/tests/_mutant.ts";
+import { mutantTest } from "../../../tests/harness/_mutant.ts";
 import type { Storage } from "../../storage/mod.ts";
 import { pass, passFor } from "../../tests/_support.ts";
 import { World } from "../../tests/_world.ts";
@@ -111,7 +111,7 @@ Deno.test("an old copy is part of no majority before it is refused", async () =>
 Deno.test(mutantTest(
   "that test finds a replica that answers before the check",
   {
-    folder: "../../objects/",
+    folder: "node/objects/",
     file: "exchange.ts",
     code: "check?.admits(from) ?? true",
     fault: "true",

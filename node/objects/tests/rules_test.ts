@@ -1,5 +1,5 @@
 import { assertRejects } from "@std/assert";
-import { mutantTest } from "../../coordination/tests/_mutant.ts";
+import { mutantTest } from "../../../tests/harness/_mutant.ts";
 import { NODE_RULES } from "./_node_rules.ts";
 import { OWNER_RULES } from "./_owner_rules.ts";
 import { type RuleParts, RULES } from "./_rules.ts";
@@ -30,7 +30,7 @@ const MODULES = [
 const rules = { ...RULES, ...OWNER_RULES, ...NODE_RULES };
 for (const [name, { check, fault }] of Object.entries(rules)) {
   Deno.test(name, () => check(PARTS));
-  const mutation = { ...fault, folder: "../../objects/" };
+  const mutation = { ...fault, folder: "node/objects/" };
   Deno.test(mutantTest(
     `the test finds a broken rule: ${name}`,
     mutation,

@@ -2,7 +2,7 @@
 import { assert } from "@std/assert";
 import { faultTest } from "../../../tools/_depth.ts";
 import { testSeeds } from "../../../tests/harness/seeds.ts";
-import { mutantTest } from "../../coordination/tests/_mutant.ts";
+import { mutantTest } from "../../../tests/harness/_mutant.ts";
 import { KeyedObject } from "../api/keyed_object.ts";
 import { internalObjects } from "../objects.ts";
 import { type ObjectParts, runObjects } from "./_simulation.ts";
@@ -48,7 +48,7 @@ Deno.test(
 Deno.test(mutantTest(
   "the simulation finds an owner that does not wait for the lease of the last one",
   {
-    folder: "../../objects/",
+    folder: "node/objects/",
     file: "database_placement.ts",
     code: "if (isOk(answer) && left > 0)",
     fault: "if (false)",

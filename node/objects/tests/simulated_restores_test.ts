@@ -1,7 +1,7 @@
 /** Backups, restores and new disks in random order. The test runs a few seeds; `SEEDS=200` runs many. */
 import { assert, assertRejects } from "@std/assert";
 import { testSeeds } from "../../../tests/harness/seeds.ts";
-import { mutantTest } from "../../coordination/tests/_mutant.ts";
+import { mutantTest } from "../../../tests/harness/_mutant.ts";
 import { KeyedObject } from "../api/keyed_object.ts";
 import { hasParts } from "./_simulation.ts";
 import { internalObjects } from "../objects.ts";
@@ -18,7 +18,7 @@ testSeeds(
 Deno.test(mutantTest(
   "the simulation finds epochs that continue from a backup",
   {
-    folder: "../../objects/",
+    folder: "node/objects/",
     file: "disk_placement.ts",
     code: 'context.acceptsLoss && disk.tableId !== ""',
     fault: "false",

@@ -1,7 +1,7 @@
 /** Objects in virtual time, with faults. The test runs a few seeds; `SEEDS=1000` runs many. */
 import { assert } from "@std/assert";
 import { testSeeds } from "../../../tests/harness/seeds.ts";
-import { mutantTest, type Mutation } from "../../coordination/tests/_mutant.ts";
+import { mutantTest, type Mutation } from "../../../tests/harness/_mutant.ts";
 import { hasParts, runObjects } from "./_simulation.ts";
 import { KeyedObject } from "../api/keyed_object.ts";
 import { DEFINED } from "../built_in/defined_rules.ts";
@@ -120,7 +120,7 @@ for (
     ...DEFINED_FAULTS,
   })
 ) {
-  const mutation = { ...fault, folder: "../../objects/" };
+  const mutation = { ...fault, folder: "node/objects/" };
   const rules = name in DEFINED_FAULTS ? ["defined_rules.ts", "reads.ts"] : [];
   Deno.test(mutantTest(
     `the simulation finds ${name}`,

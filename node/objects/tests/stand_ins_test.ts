@@ -2,7 +2,7 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { coordination } from "../../coordination/mod.ts";
 import { standInsOf } from "../../coordination/stand_ins.ts";
-import { mutantTest } from "../../coordination/tests/_mutant.ts";
+import { mutantTest } from "../../../tests/harness/_mutant.ts";
 import { memoryStorage } from "../../storage/mod.ts";
 import { pass, passFor, passUntil } from "../../tests/_support.ts";
 import * as product from "../mod.ts";
@@ -80,7 +80,7 @@ for (
 ) {
   Deno.test(mutantTest(
     `the tests find a fault in the rule: ${rule}`,
-    { ...mutation, folder: "../../objects/" },
+    { ...mutation, folder: "node/objects/" },
     ["./mod.ts"],
     async (mutant) => {
       const error = await assertRejects(() => run({ ...product, ...mutant }));

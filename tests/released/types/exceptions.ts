@@ -2,7 +2,7 @@
  * The changes of types that the comparison reports, although all correct programs of the previous release still compile.
  *
  * For example, it cannot decide whether a rewritten conditional type has the same results. Show that with a program in
- * `tests/_released_types.ts`. An entry that is no longer reported fails the run.
+ * `tests/released/_released_types.ts`. An entry that is no longer reported fails the run.
  *
  * A difference may be listed, also as a correction, only after somebody else has tried and failed to write a sensible
  * program that relies on the old type.

@@ -10,7 +10,7 @@ import { memoryRegisters } from "../../../coordination/mod.ts";
 import {
   mutantTest,
   type Mutation,
-} from "../../../coordination/tests/_mutant.ts";
+} from "../../../../tests/harness/_mutant.ts";
 import { memoryStorage } from "../../../storage/mod.ts";
 import { pass } from "../../../tests/_support.ts";
 import { virtualWorld } from "../../../tests/_world.ts";
@@ -39,7 +39,7 @@ function rule(
   Deno.test(name, () => check(PARTS));
   Deno.test(mutantTest(
     `the test finds a broken rule: ${name}`,
-    { ...fault, folder: "../../objects/" },
+    { ...fault, folder: "node/objects/" },
     ["disk_replica.ts", "keyed_object.ts", "objects.ts", "partition.ts"],
     async (mutant) => {
       await assertRejects(

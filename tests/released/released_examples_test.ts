@@ -1,0 +1,194 @@
+/** The examples and pages of released versions work with this one, as programs of users do. */
+import { assert, assertEquals } from "@std/assert";
+import { IS_GATE, leftOut } from "../../tools/_depth.ts";
+import { isInGate } from "../../tools/gate.ts";
+import { APART } from "../../tools/tiers.ts";
+import { filesUnder, ROOT } from "../../tools/members.ts";
+import {
+  checkoutOf,
+  PREVIOUS,
+  type Release,
+  VERSIONS,
+} from "../harness/released.ts";
+
+/** Messages in the tests of released versions that have another wording today. */
+const REWORDED: ReadonlyMap<Release, readonly [string, string][]> = new Map([
+  ["0.1.0", [['a way to node "cyd"$', 'a route to node "cyd"']]],
+  ["0.2.0", [['a route to node "cyd"$', 'a route to node "cyd"']]],
+]);
+/** Corrections of races in the tests of released versions. Their programs stay unchanged. */
+const RACES: ReadonlyMap<string, readonly [string, string][]> = new Map([
+  // It skips the lines which it has got so far, although its program may have printed all at once.
+  ["examples/router_alone_test.ts", [["process.lines.length", "0"]]],
+  // It lets a test of the suite that blocks the process for seconds overlap with those whose streams expire.
+  ["examples/tests/durable_streams_test.ts", [
+    ['...["--sequence.concurrent", "--maxConcurrency=4"],', ""],
+  ]],
+  // It kills the writer of the first night, for which the others may have started too late.
+  ["examples/nightly_report_test.ts", [
+    [
+      "const [killed,",
+      "await Promise.any(all.map((one) => one.line(/wrote/)));\nconst [killed,",
+    ],
+    [
+      "/begins the report of (\\S+)/",
+      "/begins the report of (\\S+)/, { since: process.lines.length }",
+    ],
+  ]],
+]);
+/** The dashboard's markup is no API. Released tests find the number of nodes by it. */
+const MARKUP = [2, 3].map((
+  count,
+): [string, string] => [
+  `<strong class="">${count}</strong>`,
+  `<dt>nodes</dt><dd>${count}</dd>`,
+]);
+const PATHS = ["README.md", "docs", "examples"];
+/** The configuration that links the packages, and has the libraries of the examples. */
+const CONFIG = "examples/deno.json";
+/**
+ * Tests of the command line, and of a demonstration that gives up after 10 s, also on a busy machine. `inspect_workflows`
+ * clicks through the former layout of the dashboard; our version of it has the same checks of the routes.
+ */
+const SKIPPED = /^(?:_.*|demo|inspect_workflows)_test\.ts$/;
+/** Time limit of each test of a release, in ms. Early releases set none, so a hang would not name its test. */
+const LIMIT = 300_000;
+/** Matches a program on a page. */
+const PROGRAM = /^```ts\n.*?^```/gms;
+
+/** The programs that already run as those of this checkout, or of a later release. */
+const covered = new Set<string>();
+for (const page of await pagesOf(ROOT)) {
+  const text = await Deno.readTextFile(page);
+  for (const [program] of text.matchAll(PROGRAM)) covered.add(program);
+}
+
+for (const version of VERSIONS.toReversed()) {
+  const name = `examples and pages of version ${version} work with this one`;
+  if (IS_GATE && version !== PREVIOUS) {
+    Deno.test(leftOut(name));
+    continue;
+  }
+  const root = await checkoutOf(version, ...PATHS);
+  if (root !== null) await dropCoveredPrograms(root);
+  Deno.test({
+    name,
+    ignore: root === null,
+    timeout: 3 * LIMIT,
+    fn: (t) => run(t, new URL(root ?? ""), version),
+  });
+}
+
+async function pagesOf(root: URL): Promise<URL[]> {
+  const docs = filesUnder(new URL("docs/", root), ".md");
+  return [new URL("README.md", root), ...await Array.fromAsync(docs)];
+}
+
+/** Turns the covered programs on the pages of a release into plain text, and adds the others to `covered`. */
+async function dropCoveredPrograms(root: URL): Promise<void> {
+  for (const page of await pagesOf(root)) {
+    const text = (await Deno.readTextFile(page)).replace(PROGRAM, (program) => {
+      if (covered.has(program)) return program.replace("```ts", "```text");
+      covered.add(program);
+      return program;
+    });
+    await Deno.writeTextFile(page, text);
+  }
+}
+
+/** Runs the tests of the examples in a folder, and the programs on the pages. */
+async function run(
+  t: Deno.TestContext,
+  root: URL,
+  version: Release,
+): Promise<void> {
+  const texts = [...REWORDED.get(version) ?? [], ...MARKUP];
+  await copyPackages(root);
+  for (const file of [CONFIG, "examples/deno.lock"]) {
+    await Deno.copyFile(new URL(file, ROOT), new URL(file, root));
+  }
+  const { tests = [], long = [] } = Object.groupBy(
+    await changedTests(root),
+    (test) => !IS_GATE || isInGate(test) ? "tests" : "long",
+  );
+  for (const test of long) await t.step(leftOut(test));
+  for (const test of tests) {
+    await replaceIn(new URL(test, root), [...texts, ...RACES.get(test) ?? []]);
+  }
+  const { apart = [], together = [] } = Object.groupBy(
+    tests,
+    (test) => APART.includes(test) ? "apart" : "together",
+  );
+  await runTests(root, version, ["README.md", "docs/", ...together]);
+  for (const test of apart) await runTests(root, version, [test]);
+}
+
+async function runTests(
+  root: URL,
+  version: Release,
+  files: readonly string[],
+): Promise<void> {
+  const flags = ["-A", "--no-check", "--doc", "--parallel", "--config", CONFIG];
+  // All its programs may still be ours, unchanged.
+  if (version === PREVIOUS) flags.push("--permit-no-files");
+  const limits = "--preload=./tools/_time_limits.ts";
+  const { code, stdout } = await new Deno.Command(Deno.execPath(), {
+    args: ["test", ...flags, limits, ...files],
+    cwd: root,
+    env: { NO_COLOR: "1", TEST_TIMEOUT: `${LIMIT}` },
+    stderr: "null",
+  }).output();
+  const output = new TextDecoder().decode(stdout);
+  assertEquals(code, 0, output.slice(output.search(/^\s*ERRORS\s*$/m)));
+}
+
+/** Copies all but the examples and pages of this checkout. */
+async function copyPackages(root: URL): Promise<void> {
+  const others = PATHS.map((path) => `':!${path}'`).join(" ");
+  const files = `git ls-files -z -co --exclude-standard -- . ${others}`;
+  await new Deno.Command("sh", {
+    args: [
+      "-c",
+      `${files} | tar -c --null -T - | tar -x -C "$0"`,
+      root.pathname,
+    ],
+    cwd: ROOT,
+  }).output();
+}
+
+/** Returns the tests that differ from those of this checkout, or whose program does. The others already run as ours. */
+async function changedTests(root: URL): Promise<string[]> {
+  const all = await Array.fromAsync(
+    filesUnder(new URL("examples/", root), "_test.ts"),
+  );
+  assert(all.length > 0, "The release has no tests of examples");
+  const tests: string[] = [];
+  for (const { href } of all) {
+    const test = href.slice(`${root}examples/`.length);
+    const name = test.replace("tests/", "");
+    if (SKIPPED.test(name)) continue;
+    const program = name.replace("_test.ts", ".ts");
+    const isSame =
+      await example(root, test) === await example(ROOT, `tests/${name}`) &&
+      await example(root, program) === await example(ROOT, program);
+    if (!isSame) tests.push(`examples/${test}`);
+  }
+  return tests;
+}
+
+/** Reads a file of `examples/` without the folders of its imports, as releases up to 0.5.0 have their tests beside the programs. */
+async function example(root: URL, file: string): Promise<string> {
+  const url = new URL(`examples/${file}`, root);
+  const source = await Deno.readTextFile(url).catch(() => "");
+  return source.replaceAll(/from "(?:\.\.?\/)+/g, 'from "')
+    .replaceAll('"lib/process.ts"', '"_process.ts"');
+}
+
+async function replaceIn(
+  file: URL,
+  texts: readonly [string, string][],
+): Promise<void> {
+  let source = await Deno.readTextFile(file);
+  for (const [from, to] of texts) source = source.replaceAll(from, to);
+  await Deno.writeTextFile(file, source);
+}

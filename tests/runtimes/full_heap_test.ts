@@ -1,0 +1,29 @@
+import { assert, assertEquals, assertMatch } from "@std/assert";
+import { TEST_CONFIG } from "../../tools/members.ts";
+
+async function logOf(...args: string[]): Promise<string> {
+  const { success, stdout } = await new Deno.Command(Deno.execPath(), {
+    args: [
+      "run",
+      "-A",
+      `--config=${TEST_CONFIG}`,
+      "--v8-flags=--max-old-space-size=128",
+      import.meta.resolve("../harness/full_heap_program.ts"),
+      ...args,
+    ],
+    stderr: "inherit",
+  }).output();
+  const log = new TextDecoder().decode(stdout);
+  assert(success, log);
+  return log;
+}
+
+Deno.test('without heapReserve: "auto", objects keep their fields through a peak of the application', async () => {
+  assertMatch(await logOf("peak"), /heapReserve: "auto".*cached: true/s);
+});
+
+Deno.test("a server survives fields that exceed its heap, and names an object that grows towards it", async () => {
+  const log = await logOf();
+  assertMatch(log, /the heap is almost full/);
+  assertEquals(log.match(/Page ".*" may need/g), ['Page "album" may need']);
+});

@@ -1,0 +1,115 @@
+/**
+ * The promises of `once` with the npm package: for `Bun.SQL`, and for other versions of the libraries than those of
+ * `examples/deno.lock`. The commands are in the variable RUNTIMES: `RUNTIMES=node,bun`. `deno task npm` has to come first.
+ */
+import { assert } from "@std/assert";
+import {
+  PgBouncer,
+  PGBOUNCER_BIN,
+  Postgres,
+  POSTGRES_BIN,
+} from "../../devts/postgres/_server.ts";
+import { ROOT } from "../../tools/members.ts";
+
+const runtimes = Deno.env.get("RUNTIMES")?.split(",") ?? [];
+const bun = runtimes.find((one) => one.endsWith("bun"));
+const node = runtimes.findLast((one) => one.endsWith("node"));
+
+const OLDEST =
+  "pg@8.11.0 postgres@3.4.5 drizzle-orm@0.30.0 kysely@0.27.0 knex@2.5.1 sequelize@6.30.0";
+const NEWEST =
+  "pg@8.23.1 postgres@4.4.0 drizzle-orm@0.45.4 kysely@0.29.10 knex@3.3.0 sequelize@6.37.8";
+const FILES = [
+  "_proxy",
+  "tests/_libraries",
+  "tests/_program",
+  "tests/_promises",
+  "tests/_trial",
+];
+
+/** Runs a command, and resolves to its output. */
+async function run(
+  command: string,
+  cwd: string,
+  ...args: string[]
+): Promise<string> {
+  const { success, stdout, stderr } = await new Deno.Command(command, {
+    args,
+    cwd,
+  }).output();
+  const output = await new Blob([stdout, stderr]).text();
+  assert(success, output);
+  return output;
+}
+
+function test(
+  name: string,
+  runtime: string | undefined,
+  packages: string,
+  libraries: readonly string[],
+): void {
+  const isPooled = libraries.includes("Bun.SQL");
+  Deno.test({
+    name: `once keeps its promises with ${name}`,
+    ignore: !runtime || !POSTGRES_BIN || isPooled && !PGBOUNCER_BIN,
+    async fn() {
+      await using stack = new AsyncDisposableStack();
+      const folder = await Deno.makeTempDir();
+      stack.defer(() => Deno.remove(folder, { recursive: true }));
+      await Deno.mkdir(`${folder}/tests`);
+      await Deno.writeTextFile(`${folder}/package.json`, '{"type":"module"}');
+      for (const file of FILES) {
+        await Deno.copyFile(
+          new URL(`devts/postgres/${file}.ts`, ROOT),
+          `${folder}/${file}.ts`,
+        );
+      }
+      const flags = [
+        "--install-links",
+        "--ignore-scripts",
+        "--legacy-peer-deps",
+        "--no-audit",
+      ];
+      await run(
+        "npm",
+        folder,
+        "install",
+        ...flags,
+        new URL("dist", ROOT).pathname,
+        ...packages.split(" "),
+      );
+      const server = stack.use(await Postgres.start());
+      const poolers = isPooled
+        ? [stack.use(await PgBouncer.start(server)).url]
+        : [];
+      for (const pooler of ["", ...poolers]) {
+        const output = await run(
+          runtime ?? "",
+          folder,
+          "tests/_program.ts",
+          server.url,
+          pooler,
+          ...libraries,
+        );
+        assert(output.includes("all promises hold"), output);
+      }
+    },
+  });
+}
+
+test("Bun.SQL, also through PgBouncer", bun, NEWEST, ["Bun.SQL"]);
+test("the oldest versions", node, OLDEST, [
+  "pg",
+  "postgres.js",
+  "Drizzle on pg",
+  "Drizzle on postgres.js",
+  "Kysely",
+  "Knex",
+  "Sequelize",
+]);
+// The lockfile has the newest versions of the others.
+test("the newest versions", node, NEWEST, [
+  "postgres.js",
+  "Drizzle on postgres.js",
+  "Kysely",
+]);
