@@ -10,7 +10,7 @@ stage_windows() {
   local PATH=$PATH folder=$scratch/windows
   build_package && install_wine "$folder" || return
   run 2m git clone --quiet --config core.autocrlf=true . "$folder/my clone"
-  local wine=("$PWD/tools/wine.sh" "$folder")
+  local wine=("$PWD/tools/runner/wine.sh" "$folder")
   pushd "$folder/my clone" >/dev/null || return
   # Wine has no network, so Linux fills its cache.
   DENO_DIR=$folder/cache run 10m "${deno[@]}" install --frozen --os=win32 --arch=x64 --config examples/deno.json
@@ -22,7 +22,7 @@ stage_windows() {
   popd >/dev/null || exit 1
 }
 
-# Installs Wine and the three runtimes into a folder, for tools/wine.sh.
+# Installs Wine and the three runtimes into a folder, for tools/runner/wine.sh.
 install_wine() {
   local before=$failed
   mkdir "$1"

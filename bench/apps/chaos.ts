@@ -3,7 +3,7 @@ import { seededRandom } from "@devts/routing/testing";
 import { Child } from "../child.ts";
 import { now, pause } from "../serve.ts";
 import { type JobRuns, log, readRuns } from "./chaos_log.ts";
-import { freePort } from "../../tools/_ports.ts";
+import { freePort } from "../../tools/runner/_ports.ts";
 
 /** A fault of a server. */
 export interface Fault {

@@ -16,7 +16,7 @@ import {
 import type { Named } from "../values.ts";
 import { type Database, startDatabase } from "./database.ts";
 import { installRelease } from "./install.ts";
-import { freePort } from "../../tools/_ports.ts";
+import { freePort } from "../../tools/runner/_ports.ts";
 
 /** The groups of setups with equal durability, and their titles. */
 export const GROUPS = {

@@ -1,5 +1,5 @@
 import { newFolder } from "../folder.ts";
-import { freePort } from "../../tools/_ports.ts";
+import { freePort } from "../../tools/runner/_ports.ts";
 
 /** Options of {@linkcode startBroker}. */
 interface BrokerOptions {

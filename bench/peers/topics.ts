@@ -6,7 +6,7 @@ import { startBroker, startRedisServer } from "../peers/broker.ts";
 import { firstLine, installServer } from "../peers/install.ts";
 import { UNDER_NODE } from "../peers/program.ts";
 import type { Named } from "../values.ts";
-import { freePort } from "../../tools/_ports.ts";
+import { freePort } from "../../tools/runner/_ports.ts";
 
 /** A system that runs. */
 export interface Running {

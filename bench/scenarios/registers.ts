@@ -9,7 +9,7 @@ import { startBroker, startRedisServer } from "../peers/broker.ts";
 import { installPackages, installServer } from "../peers/install.ts";
 import { startPeer } from "../peers/program.ts";
 import type { Scenario, ScenarioOptions } from "./scenario.ts";
-import { freePort } from "../../tools/_ports.ts";
+import { freePort } from "../../tools/runner/_ports.ts";
 
 const TURNS = 5;
 /** Duration of a turn, in ms. */

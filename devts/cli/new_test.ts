@@ -5,7 +5,7 @@ import type { Server } from "node:http";
 import { propertiesOf } from "@devts/node/internal";
 import { type Process, start } from "../../examples/tests/_process.ts";
 import { eventually } from "../../node/tests/_support.ts";
-import { freePort } from "../../tools/_ports.ts";
+import { freePort } from "../../tools/runner/_ports.ts";
 import { TEST_CONFIG } from "../../tools/members.ts";
 import { run } from "./_run.ts";
 import { sourceOf } from "./package_source.ts";

@@ -1,7 +1,7 @@
 /** PostgreSQL and PgBouncer as child processes on free ports. Tests that need them are skipped if they are not installed. */
 import pg from "pg";
-import { fixture } from "../../tools/_fixtures.ts";
-import { freePort } from "../../tools/_ports.ts";
+import { fixture } from "../../tools/runner/_fixtures.ts";
+import { freePort } from "../../tools/runner/_ports.ts";
 
 /** Time in which a server must accept connections, in ms. */
 const START_LIMIT = 120_000;

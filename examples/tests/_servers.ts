@@ -1,6 +1,6 @@
 /** Three servers of an example, which tests kill, stop and restart while clients use them. */
 import { type Process, start } from "./_process.ts";
-import { freePort } from "../../tools/_ports.ts";
+import { freePort } from "../../tools/runner/_ports.ts";
 
 /** Time after which a client sends a request to the next server, in ms. */
 const PATIENCE = 5_000;

@@ -2,7 +2,7 @@
  * During a rolling upgrade, nodes of two releases share a cluster. Each node announces its release together with the
  * names that it handles. Features ask this file what another node runs, and do not probe for handlers or fields.
  *
- * Code that exists only for an earlier release has a comment of the form "Delete in VERSION". `tools/fallbacks_test.ts`
+ * Code that exists only for an earlier release has a comment of the form "Delete in VERSION". `tools/checks/fallbacks_test.ts`
  * fails once that release is reached. Code that reads stored data has no such comment, as it stays.
  */
 import { listed } from "../common/options.ts";

@@ -6,7 +6,7 @@
 import { assert, assertRejects } from "@std/assert";
 import { pause } from "@devts/routing/clock";
 import { seededRandom, VirtualClock } from "@devts/routing/testing";
-import { faultTest } from "../../tools/_depth.ts";
+import { faultTest } from "../../tools/runner/_depth.ts";
 import { ARE_USUAL_SEEDS, testSeedLoop } from "../../tests/harness/seeds.ts";
 import { mutantTest } from "../../tests/harness/_mutant.ts";
 import { isOk, type Term } from "../objects/wire/replica.ts";

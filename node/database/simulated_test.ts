@@ -1,6 +1,6 @@
 /** The simulation of failovers and restores of a database, and the faults that it must find. `SEEDS=1000` runs many seeds. */
 import { assertRejects } from "@std/assert";
-import { faultTest } from "../../tools/_depth.ts";
+import { faultTest } from "../../tools/runner/_depth.ts";
 import { testSeeds } from "../../tests/harness/seeds.ts";
 import { coordination } from "../coordination/coordination.ts";
 import { mutantTest, type Mutation } from "../../tests/harness/_mutant.ts";

@@ -1,4 +1,4 @@
-import { freePort } from "../../tools/_ports.ts";
+import { freePort } from "../../tools/runner/_ports.ts";
 
 /** Folders that may have the server. On Debian, `PATH` may lack `/usr/sbin`. */
 const FOLDERS: readonly string[] = [

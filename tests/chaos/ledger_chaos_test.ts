@@ -5,7 +5,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { DatabaseAddress } from "../../devts/postgres/_proxy.ts";
 import { Postgres, POSTGRES_BIN, sql } from "../../devts/postgres/_server.ts";
-import { freePort } from "../../tools/_ports.ts";
+import { freePort } from "../../tools/runner/_ports.ts";
 import { Bank } from "../harness/_bank.ts";
 
 const SECONDS = Number(Deno.env.get("SECONDS") ?? 0);

@@ -9,7 +9,7 @@ import { eventually } from "../../node/tests/_support.ts";
 import { ROOT } from "../../tools/members.ts";
 import type { Server } from "../harness/postgres_fleet.ts";
 import { PROGRAM, WorkflowFleet } from "../harness/_workflows_fleet.ts";
-import { freePort } from "../../tools/_ports.ts";
+import { freePort } from "../../tools/runner/_ports.ts";
 
 const runtimes = Deno.env.get("RUNTIMES")?.split(",") ?? [];
 

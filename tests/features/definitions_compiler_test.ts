@@ -1,7 +1,7 @@
 /** What a developer sees of definitions in an editor: the errors, completions and renames of the language service. */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import ts from "typescript";
-import { resolve } from "../../tools/import_graph.ts";
+import { resolve } from "../../tools/checks/import_graph.ts";
 import { ROOT } from "../../tools/members.ts";
 import { readTree } from "../released/forwarding.ts";
 

@@ -1,6 +1,6 @@
 import { startBroker } from "../../bench/peers/broker.ts";
 import { SERVER } from "../../routing/nats/_nats_server.ts";
-import { freePort } from "../../tools/_ports.ts";
+import { freePort } from "../../tools/runner/_ports.ts";
 
 /**
  * One or more NATS servers with JetStream. They keep their ports and files when they restart.

@@ -1,6 +1,6 @@
 /** Loads the modules of a folder with a planted fault, to show that tests find it. */
 import { pathToFileURL } from "node:url";
-import { faultTest, type Test } from "../../tools/_depth.ts";
+import { faultTest, type Test } from "../../tools/runner/_depth.ts";
 import { ROOT } from "../../tools/members.ts";
 
 /** A change of one module that breaks a rule. */

@@ -8,7 +8,7 @@
 import { Buffer } from "node:buffer";
 import { execFileSync } from "node:child_process";
 import fs from "node:fs";
-import { thisMachine } from "../../tools/skips.ts";
+import { thisMachine } from "../../tools/runner/skips.ts";
 
 const PAGE = 4_096;
 const SECTOR = 512;

@@ -14,8 +14,8 @@ import {
   SEEDED,
   type Trial,
   UNTIL,
-} from "../../tools/search_protocol.ts";
-import { SIMULATED } from "../../tools/tiers.ts";
+} from "../../tools/runner/search_protocol.ts";
+import { SIMULATED } from "../../tools/runner/tiers.ts";
 import { seededUuids } from "./uuids.ts";
 
 /** First seed that a test uses. */

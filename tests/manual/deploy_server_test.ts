@@ -1,7 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { createSecret, encodeSecret } from "@devts/protocol/secret";
 import { eventually } from "../../node/tests/_support.ts";
-import { freePort } from "../../tools/_ports.ts";
+import { freePort } from "../../tools/runner/_ports.ts";
 import { TEST_CONFIG } from "../../tools/members.ts";
 import { start } from "../../examples/tests/_process.ts";
 

@@ -4,7 +4,7 @@ import { fileURLToPath } from "node:url";
 import { relative } from "node:path";
 import { Postgres, POSTGRES_BIN } from "../../devts/postgres/_server.ts";
 import { type Process, start } from "../../examples/tests/_support.ts";
-import { freePort } from "../../tools/_ports.ts";
+import { freePort } from "../../tools/runner/_ports.ts";
 import { ROOT, TEST_CONFIG } from "../../tools/members.ts";
 
 const PAGES = await Promise.all(

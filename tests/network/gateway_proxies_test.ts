@@ -14,7 +14,7 @@ import {
   PASS_HOST,
   startNginx,
 } from "../../examples/tests/_nginx.ts";
-import { freePort } from "../../tools/_ports.ts";
+import { freePort } from "../../tools/runner/_ports.ts";
 
 const chromium = findChromium();
 const TABS = 8;

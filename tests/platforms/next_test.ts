@@ -4,7 +4,7 @@ import { cp } from "node:fs/promises";
 import { Postgres } from "../../devts/postgres/_server.ts";
 import type { Process } from "../../examples/tests/_process.ts";
 import { eventually } from "../../node/tests/_support.ts";
-import { freePort } from "../../tools/_ports.ts";
+import { freePort } from "../../tools/runner/_ports.ts";
 import {
   fromManual,
   LIB,

@@ -6,7 +6,7 @@
  * internal names to set a scene. These are found by name, in whichever file they are today.
  */
 import { propertiesOf } from "@devts/node/internal";
-import { isTest } from "../../tools/import_graph.ts";
+import { isTest } from "../../tools/checks/import_graph.ts";
 import {
   filesUnder,
   parseConfig,

@@ -1,8 +1,8 @@
 /** The examples and pages of released versions work with this one, as programs of users do. */
 import { assert, assertEquals } from "@std/assert";
-import { IS_GATE, leftOut } from "../../tools/_depth.ts";
-import { isInGate } from "../../tools/gate.ts";
-import { APART } from "../../tools/tiers.ts";
+import { IS_GATE, leftOut } from "../../tools/runner/_depth.ts";
+import { isInGate } from "../../tools/runner/gate.ts";
+import { APART } from "../../tools/runner/tiers.ts";
 import { filesUnder, ROOT } from "../../tools/members.ts";
 import {
   checkoutOf,
@@ -131,7 +131,7 @@ async function runTests(
   const flags = ["-A", "--no-check", "--doc", "--parallel", "--config", CONFIG];
   // All its programs may still be ours, unchanged.
   if (version === PREVIOUS) flags.push("--permit-no-files");
-  const limits = "--preload=./tools/_time_limits.ts";
+  const limits = "--preload=./tools/runner/_time_limits.ts";
   const { code, stdout } = await new Deno.Command(Deno.execPath(), {
     args: ["test", ...flags, limits, ...files],
     cwd: root,
@@ -154,6 +154,11 @@ async function copyPackages(root: URL): Promise<void> {
     ],
     cwd: ROOT,
   }).output();
+  // The tests of releases import this module by its former path.
+  await Deno.writeTextFile(
+    new URL("tools/_ports.ts", root),
+    'export * from "./runner/_ports.ts";',
+  );
 }
 
 /** Returns the tests that differ from those of this checkout, or whose program does. The others already run as ours. */

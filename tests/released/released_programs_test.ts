@@ -3,7 +3,7 @@
  * the two. The release's own tests only cover the cases that somebody has thought of.
  */
 import { assert, assertEquals, fail } from "@std/assert";
-import { faultTest } from "../../tools/_depth.ts";
+import { faultTest } from "../../tools/runner/_depth.ts";
 import { ROOT } from "../../tools/members.ts";
 import { POSTGRES_BIN } from "../harness/_postgres.ts";
 import { checkoutOf, PREVIOUS, sharedCheckoutOf } from "../harness/released.ts";

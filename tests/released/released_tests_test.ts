@@ -6,7 +6,7 @@
  * The variable `RELEASED` narrows the run to paths that contain it, such as `devts/gateway/`.
  */
 import { assert, assertEquals } from "@std/assert";
-import { IS_GATE, leftOut } from "../../tools/_depth.ts";
+import { IS_GATE, leftOut } from "../../tools/runner/_depth.ts";
 import { ROOT } from "../../tools/members.ts";
 import { checkoutOf, PREVIOUS, RELEASES } from "../harness/released.ts";
 import { EXCEPTIONS } from "./exceptions.ts";

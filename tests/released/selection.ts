@@ -8,8 +8,8 @@
  * - is a search over seeds: `simulated…_test.ts`, or
  * - plants faults in the text of the implementation, with `_mutant.ts`, and does not itself call `createNode`.
  */
-import { resolve } from "../../tools/import_graph.ts";
-import { scan } from "../../tools/scan.ts";
+import { resolve } from "../../tools/checks/import_graph.ts";
+import { scan } from "../../tools/checks/scan.ts";
 import { entryOf, isProduct, MUTANTS, type Tree } from "./forwarding.ts";
 
 const FILES = /^(?:devts|node\/objects|node\/tests)\/.*_test\.ts$/;

@@ -4,7 +4,7 @@
  */
 import { assert, assertMatch } from "@std/assert";
 import { cp } from "node:fs/promises";
-import { IS_GATE } from "../../tools/_depth.ts";
+import { IS_GATE } from "../../tools/runner/_depth.ts";
 import { npmProject } from "../harness/npm_project.ts";
 import { CASES } from "./apps/mod.ts";
 

@@ -1,5 +1,5 @@
 /** Tests `simulateApp` with applications that have one mistake each, and with their corrected twins. */
-import { IS_GATE, leftOut } from "../../tools/_depth.ts";
+import { IS_GATE, leftOut } from "../../tools/runner/_depth.ts";
 import { testSeeds } from "../harness/seeds.ts";
 import { acceptsTwin, CASES, findsMistake } from "./apps/mod.ts";
 

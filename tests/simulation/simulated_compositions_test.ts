@@ -1,6 +1,6 @@
 /** Checks the totals of random compositions of all features, under the faults of `simulateApp`. */
 import { PGlite } from "@electric-sql/pglite";
-import { IS_GATE, leftOut } from "../../tools/_depth.ts";
+import { IS_GATE, leftOut } from "../../tools/runner/_depth.ts";
 import { testSeeds } from "../harness/seeds.ts";
 import {
   type Setting,

@@ -2,7 +2,7 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { Postgres, POSTGRES_BIN } from "../../devts/postgres/_server.ts";
 import { eventually } from "../../node/tests/_support.ts";
-import { freePort } from "../../tools/_ports.ts";
+import { freePort } from "../../tools/runner/_ports.ts";
 import { ROOT } from "../../tools/members.ts";
 import { CommandProcess } from "../harness/command_process.ts";
 import { PREVIOUS, sharedCheckoutOf } from "../harness/released.ts";

@@ -1,6 +1,6 @@
 /** Rolling deploys on three processes with SQLite: new features, and an old file. */
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { freePort } from "../../tools/_ports.ts";
+import { freePort } from "../../tools/runner/_ports.ts";
 import { ROOT } from "../../tools/members.ts";
 import type { Settings } from "../harness/new_features_program.ts";
 import { Server } from "../harness/postgres_fleet.ts";

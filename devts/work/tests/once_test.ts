@@ -21,7 +21,7 @@ import {
 } from "@devts/node/internal";
 import { mutantTest } from "../../../tests/harness/_mutant.ts";
 import { eventually, Log } from "../../../node/tests/_support.ts";
-import { faultTest, type Test } from "../../../tools/_depth.ts";
+import { faultTest, type Test } from "../../../tools/runner/_depth.ts";
 import { metricsOf } from "../../inspect/metrics.ts";
 import { pieceOf as pieceOfJob } from "../../jobs/identity.ts";
 import {

@@ -1,6 +1,6 @@
 /** A planted fault for each invariant. The verdict on the history is ignored, so only the invariant can find it. */
 import { assert, fail } from "@std/assert";
-import { faultTest } from "../../../tools/_depth.ts";
+import { faultTest } from "../../../tools/runner/_depth.ts";
 import { mutantTest, type Mutation } from "../../../tests/harness/_mutant.ts";
 import { KeyedObject } from "../api/keyed_object.ts";
 import { internalObjects } from "../objects.ts";

@@ -1,6 +1,6 @@
 /** Searches agree with a model. The test runs one seed on each storage; `SEEDS=100` runs many. */
 import { assertMatch, fail } from "@std/assert";
-import { faultTest } from "../../../tools/_depth.ts";
+import { faultTest } from "../../../tools/runner/_depth.ts";
 import { testSeeds } from "../../../tests/harness/seeds.ts";
 import { mutantTest, type Mutation } from "../../../tests/harness/_mutant.ts";
 import { AdminClient } from "../admin/client.ts";

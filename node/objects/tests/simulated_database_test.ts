@@ -1,6 +1,6 @@
 /** The simulation of objects on a storage that all nodes share. `SEEDS=1000` runs many seeds. */
 import { assert } from "@std/assert";
-import { faultTest } from "../../../tools/_depth.ts";
+import { faultTest } from "../../../tools/runner/_depth.ts";
 import { testSeeds } from "../../../tests/harness/seeds.ts";
 import { mutantTest } from "../../../tests/harness/_mutant.ts";
 import { KeyedObject } from "../api/keyed_object.ts";

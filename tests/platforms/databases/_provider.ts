@@ -3,7 +3,7 @@ import { assert } from "@std/assert";
 import { once } from "node:events";
 import { connect, createServer, type Socket } from "node:net";
 import { sql } from "../../../devts/postgres/_server.ts";
-import { freePort } from "../../../tools/_ports.ts";
+import { freePort } from "../../../tools/runner/_ports.ts";
 import {
   type Command,
   Daemon,

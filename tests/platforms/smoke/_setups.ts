@@ -3,9 +3,12 @@ import { assert } from "@std/assert";
 import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { gunzipSync } from "node:zlib";
-import { createCache, publishCheckout } from "../../../tools/_publish.ts";
-import { registry } from "../../../tools/registry.ts";
-import { readTar } from "../../../tools/tar.ts";
+import {
+  createCache,
+  publishCheckout,
+} from "../../../tools/release/_publish.ts";
+import { registry } from "../../../tools/release/registry.ts";
+import { readTar } from "../../../tools/release/tar.ts";
 import type { Commands, Project } from "./_project.ts";
 
 /** Installs devts in an empty project. */

@@ -1,6 +1,6 @@
 /** Loads two checkouts into one compiler, and compares all exports of their public entries. */
 import ts from "typescript";
-import { resolve } from "../../../tools/import_graph.ts";
+import { resolve } from "../../../tools/checks/import_graph.ts";
 import type { Tree } from "../forwarding.ts";
 import { Comparison } from "./comparison.ts";
 
