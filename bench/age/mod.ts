@@ -11,7 +11,7 @@ import { parseArgs } from "node:util";
 import { Postgres, POSTGRES_BIN, sql } from "../../tests/harness/_postgres.ts";
 import { CommandProcess } from "../../tests/harness/command_process.ts";
 import { ROOT } from "../../tools/members.ts";
-import { cpuOfTree } from "../processes.ts";
+import { cpuOfTree } from "../harness/processes.ts";
 import { addCopies, ORIGINALS } from "./copies.ts";
 
 /** Number of objects or runs between two lines of progress. */

@@ -1,9 +1,9 @@
 /** The workloads of `bench:apps` for an application of 45 features. */
-import type { Child } from "../child.ts";
-import { median } from "../figures.ts";
+import type { Child } from "../harness/child.ts";
+import { median } from "../report/figures.ts";
 import { startPeer } from "../peers/program.ts";
-import { residentOf, wakeUpsOf } from "../processes.ts";
-import { pause } from "../serve.ts";
+import { residentOf, wakeUpsOf } from "../harness/processes.ts";
+import { pause } from "../harness/serve.ts";
 import { countStatements, type Database, startDatabase } from "./database.ts";
 import { singleJobs } from "./job_works.ts";
 import { cpuTimes } from "./measure.ts";

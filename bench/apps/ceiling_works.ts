@@ -1,5 +1,5 @@
 /** The workloads of `bench:apps` that find the highest rate of one object, one queue and one topic. */
-import { pause } from "../serve.ts";
+import { pause } from "../harness/serve.ts";
 import { singleJobs } from "./job_works.ts";
 import { askAll, call, checkWrites, spread, timed } from "./servers.ts";
 import { BATCH } from "./topic_works.ts";

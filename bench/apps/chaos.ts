@@ -1,7 +1,7 @@
 /** Adds jobs while the servers that do them are killed, paused and started again. */
 import { seededRandom } from "@devts/routing/testing";
-import { Child } from "../child.ts";
-import { now, pause } from "../serve.ts";
+import { Child } from "../harness/child.ts";
+import { now, pause } from "../harness/serve.ts";
 import { type JobRuns, log, readRuns } from "./chaos_log.ts";
 import { freePort } from "../../tools/runner/_ports.ts";
 

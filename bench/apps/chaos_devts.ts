@@ -7,7 +7,7 @@
 import { createNode } from "@devts/devts";
 import { jobs } from "@devts/devts/jobs";
 import { sqlite } from "@devts/devts/storage/sqlite";
-import { serve, silent } from "../serve.ts";
+import { serve, silent } from "../harness/serve.ts";
 import { doJob, numbersOf } from "./chaos_log.ts";
 
 const [id = "", folder = "", ...addresses] = Deno.args;

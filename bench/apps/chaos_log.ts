@@ -1,7 +1,7 @@
 /** The log of jobs that several processes write, to find lost ones and those that were done twice. */
 import { appendFileSync, readFileSync } from "node:fs";
-import { pause } from "../serve.ts";
-import type { Values } from "../values.ts";
+import { pause } from "../harness/serve.ts";
+import type { Values } from "../harness/values.ts";
 
 /** Returns the numbers of the jobs to add. */
 export function numbersOf(args: Values): number[] {

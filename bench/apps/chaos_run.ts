@@ -7,7 +7,7 @@
  *
  * @module
  */
-import { newFolder } from "../folder.ts";
+import { newFolder } from "../harness/folder.ts";
 import { startRedisServer } from "../peers/broker.ts";
 import { installPackages, installServer } from "../peers/install.ts";
 import { startPeer } from "../peers/program.ts";

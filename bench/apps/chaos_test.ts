@@ -1,6 +1,6 @@
 /** Jobs on servers that are killed, paused and started again. */
 import { assertEquals } from "@std/assert";
-import { newFolder } from "../folder.ts";
+import { newFolder } from "../harness/folder.ts";
 import { writeFileSync } from "node:fs";
 import { chaos, devtsIn } from "./chaos.ts";
 import { readRuns } from "./chaos_log.ts";

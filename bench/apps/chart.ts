@@ -1,6 +1,6 @@
 /** Draws where devts is ahead of the best alternative, where it is behind, and by which factor. */
-import { OTHERS, OWN } from "../chart.ts";
-import { GREY, picture, text } from "../svg.ts";
+import { OTHERS, OWN } from "../events/chart.ts";
+import { GREY, picture, text } from "../report/svg.ts";
 import { ratioOf, type Table, valueOf } from "./report.ts";
 import { GROUPS } from "./setups.ts";
 

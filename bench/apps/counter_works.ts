@@ -1,5 +1,5 @@
 /** The workloads of `bench:apps` that read and write counters. */
-import { pause } from "../serve.ts";
+import { pause } from "../harness/serve.ts";
 import { countStatements } from "./database.ts";
 import {
   call,

@@ -1,7 +1,7 @@
 /** The PostgreSQL of a setup: on loopback or behind a delay, and with a count of its statements. */
 import pg from "pg";
 import { Postgres, POSTGRES_BIN, sql } from "../../tests/harness/_postgres.ts";
-import { median } from "../figures.ts";
+import { median } from "../report/figures.ts";
 import { startPeer } from "../peers/program.ts";
 
 /** Delay of the proxy in each direction, in ms. With its own overhead, a round trip takes about 1 ms longer. */

@@ -1,9 +1,9 @@
 /** The workloads of `bench:apps` that kill or replace servers. A turn is one such fault. */
 import { Fleet } from "../../tests/harness/postgres_fleet.ts";
-import type { Child } from "../child.ts";
-import { newFolder } from "../folder.ts";
+import type { Child } from "../harness/child.ts";
+import { newFolder } from "../harness/folder.ts";
 import { startPeer } from "../peers/program.ts";
-import { pause } from "../serve.ts";
+import { pause } from "../harness/serve.ts";
 import { startDatabase } from "./database.ts";
 import { timed } from "./servers.ts";
 import { argsOfStorage } from "./setups.ts";

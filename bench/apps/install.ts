@@ -9,7 +9,7 @@ import {
   NODE,
   versionOf,
 } from "../peers/install.ts";
-import { own, type Versions } from "../versions.ts";
+import { own, type Versions } from "../report/versions.ts";
 
 const PEERS = new URL("../peers/", import.meta.url);
 

@@ -1,6 +1,6 @@
 /** The workloads of `bench:apps` with a queue. */
 import { sql } from "../../tests/harness/_postgres.ts";
-import { pause } from "../serve.ts";
+import { pause } from "../harness/serve.ts";
 import {
   askAll,
   call,

@@ -1,7 +1,7 @@
 /** Runs one workload of `bench:apps` on the setups of a group, in alternating turns. */
-import { median } from "../figures.ts";
-import { cpuOfTree } from "../processes.ts";
-import { pause } from "../serve.ts";
+import { median } from "../report/figures.ts";
+import { cpuOfTree } from "../harness/processes.ts";
+import { pause } from "../harness/serve.ts";
 import type { Running } from "./setups.ts";
 import { WarmUp } from "./warm_up.ts";
 import type { Turn, Work } from "./work.ts";

@@ -7,7 +7,7 @@
  * @module
  */
 import { parseArgs } from "@std/cli/parse-args";
-import { platform } from "../versions.ts";
+import { platform } from "../report/versions.ts";
 import { install, versions } from "./install.ts";
 import { measure, type Plan } from "./measure.ts";
 import { chart } from "./chart.ts";

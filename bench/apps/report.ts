@@ -1,6 +1,6 @@
 /** Formats the results of `bench:apps` as Markdown. */
-import { median } from "../figures.ts";
-import { rateText } from "../report.ts";
+import { median } from "../report/figures.ts";
+import { rateText } from "../events/report.ts";
 import type { Result } from "./measure.ts";
 import { type Group, GROUPS } from "./setups.ts";
 import type { Figure } from "./work.ts";

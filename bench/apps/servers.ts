@@ -1,7 +1,7 @@
 /** Sends commands to all servers of a setup. */
-import type { Child } from "../child.ts";
-import { median } from "../figures.ts";
-import type { Named, Values } from "../values.ts";
+import type { Child } from "../harness/child.ts";
+import { median } from "../report/figures.ts";
+import type { Named, Values } from "../harness/values.ts";
 import type { Turn } from "./work.ts";
 
 export type Servers = readonly Child[];

@@ -2,8 +2,8 @@
 import { createSecret, encodeSecret } from "@devts/protocol/secret";
 import { sql } from "../../tests/harness/_postgres.ts";
 import type { Release } from "../../tests/harness/released.ts";
-import type { Child } from "../child.ts";
-import { newFolder } from "../folder.ts";
+import type { Child } from "../harness/child.ts";
+import { newFolder } from "../harness/folder.ts";
 import { startRedisServer } from "../peers/broker.ts";
 import { installServer } from "../peers/install.ts";
 import { startPeer } from "../peers/program.ts";
@@ -13,7 +13,7 @@ import {
   type Running as Log,
   startDevts,
 } from "../peers/topics.ts";
-import type { Named } from "../values.ts";
+import type { Named } from "../harness/values.ts";
 import { type Database, startDatabase } from "./database.ts";
 import { installRelease } from "./install.ts";
 import { freePort } from "../../tools/runner/_ports.ts";

@@ -1,7 +1,7 @@
 /** The workloads of `bench:apps` that add jobs at a steady rate, as most applications do. */
 import { sql } from "../../tests/harness/_postgres.ts";
-import { wakeUpsOf } from "../processes.ts";
-import { now, pause } from "../serve.ts";
+import { wakeUpsOf } from "../harness/processes.ts";
+import { now, pause } from "../harness/serve.ts";
 import { processed, singleJobs } from "./job_works.ts";
 import { cpuSince, cpuTimes } from "./measure.ts";
 import { type Servers, sumOf } from "./servers.ts";

@@ -1,5 +1,5 @@
 /** Runs a workload of `bench:apps` until its code is optimized, and finds the size of its turns. */
-import { fitting } from "../figures.ts";
+import { fitting } from "../report/figures.ts";
 import type { Run, Work } from "./work.ts";
 
 /** Default of {@linkcode Work.warmUpTime}. */

@@ -1,10 +1,10 @@
 /** Kills or pauses servers that hold work, and returns how long that waits for another server. */
 import { createSecret, encodeSecret } from "@devts/protocol/secret";
 import { PgBouncer, Postgres } from "../../tests/harness/_postgres.ts";
-import { Child } from "../child.ts";
-import { newFolder } from "../folder.ts";
-import { pause } from "../serve.ts";
-import type { Values } from "../values.ts";
+import { Child } from "../harness/child.ts";
+import { newFolder } from "../harness/folder.ts";
+import { pause } from "../harness/serve.ts";
+import type { Values } from "../harness/values.ts";
 
 const PROGRAM = new URL("./server.ts", import.meta.url);
 

@@ -9,7 +9,7 @@ import { topic } from "@devts/devts/topics";
 import { workflow } from "@devts/devts/workflows";
 // @ts-types="@types/pg"
 import pg from "pg";
-import { pause, serve, silent, until } from "../serve.ts";
+import { pause, serve, silent, until } from "../harness/serve.ts";
 
 /** Keys of objects, and ids of runs. A hundred reach all three servers. */
 const KEYS = Array.from({ length: 100 }, (_, i) => `key ${i}`);

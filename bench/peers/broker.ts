@@ -1,4 +1,4 @@
-import { newFolder } from "../folder.ts";
+import { newFolder } from "../harness/folder.ts";
 import { freePort } from "../../tools/runner/_ports.ts";
 
 /** Options of {@linkcode startBroker}. */

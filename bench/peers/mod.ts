@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { Peer } from "../peer.ts";
+import type { Peer } from "../events/peer.ts";
 import { installPackages, installServer } from "./install.ts";
 import { peerOf, type System } from "./system.ts";
 import { libp2p, moleculer, nats, redis, zeromq } from "./systems.ts";

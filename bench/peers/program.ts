@@ -1,4 +1,4 @@
-import { Child, type SpawnOptions } from "../child.ts";
+import { Child, type SpawnOptions } from "../harness/child.ts";
 import { NODE } from "./install.ts";
 
 /** Further flags for Node.js, such as `--cpu-prof`. */

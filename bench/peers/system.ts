@@ -1,7 +1,7 @@
-import { Child, type SpawnOptions } from "../child.ts";
-import { kindOf, SIZES } from "../payload.ts";
-import type { Kind, Party, Peer } from "../peer.ts";
-import type { Named, Values } from "../values.ts";
+import { Child, type SpawnOptions } from "../harness/child.ts";
+import { kindOf, SIZES } from "../events/payload.ts";
+import type { Kind, Party, Peer } from "../events/peer.ts";
+import type { Named, Values } from "../harness/values.ts";
 
 const KINDS: readonly Kind[] = Object.keys(SIZES).map(kindOf);
 

@@ -1,4 +1,4 @@
-import type { SpawnOptions } from "../child.ts";
+import type { SpawnOptions } from "../harness/child.ts";
 import { startBroker, startRedisServer } from "./broker.ts";
 import { firstLine, versionOf } from "./install.ts";
 import { UNDER_NODE } from "./program.ts";

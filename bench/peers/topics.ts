@@ -1,11 +1,11 @@
 /** The systems whose topics `bench/topics` and `bench:apps` measure. Each has a client in a process of its own, which stores nothing. */
 import { Postgres } from "../../tests/harness/_postgres.ts";
-import { Child } from "../child.ts";
-import { newFolder } from "../folder.ts";
+import { Child } from "../harness/child.ts";
+import { newFolder } from "../harness/folder.ts";
 import { startBroker, startRedisServer } from "../peers/broker.ts";
 import { firstLine, installServer } from "../peers/install.ts";
 import { UNDER_NODE } from "../peers/program.ts";
-import type { Named } from "../values.ts";
+import type { Named } from "../harness/values.ts";
 import { freePort } from "../../tools/runner/_ports.ts";
 
 /** A system that runs. */

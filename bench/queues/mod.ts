@@ -16,11 +16,11 @@ import { createSecret, encodeSecret } from "@devts/protocol/secret";
 import { Postgres, sql } from "../../tests/harness/_postgres.ts";
 import { checkoutOf } from "../../tests/harness/released.ts";
 import { ROOT } from "../../tools/members.ts";
-import { Child } from "../child.ts";
-import { estimate, median } from "../figures.ts";
-import { newFolder } from "../folder.ts";
-import { cpuOf, cpuOfTree } from "../processes.ts";
-import { now, pause } from "../serve.ts";
+import { Child } from "../harness/child.ts";
+import { estimate, median } from "../report/figures.ts";
+import { newFolder } from "../harness/folder.ts";
+import { cpuOf, cpuOfTree } from "../harness/processes.ts";
+import { now, pause } from "../harness/serve.ts";
 
 /** Number of jobs in a turn of a short queue, and the number of turns. */
 const SHORT = 10_000;

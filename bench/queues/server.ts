@@ -12,7 +12,7 @@ import {
 } from "@devts/devts/jobs";
 import { postgres } from "@devts/devts/storage/postgres";
 import { sqlite } from "@devts/devts/storage/sqlite";
-import { collectGarbage, now, pause, quiet, serve } from "../serve.ts";
+import { collectGarbage, now, pause, quiet, serve } from "../harness/serve.ts";
 
 type Mail = { readonly to: string; readonly template: string };
 

@@ -8,9 +8,9 @@
  */
 import { createSecret, encodeSecret } from "@devts/protocol/secret";
 import { PgBouncer, Postgres } from "../../tests/harness/_postgres.ts";
-import { Child } from "../child.ts";
-import { cpuOfTree } from "../processes.ts";
-import { pause } from "../serve.ts";
+import { Child } from "../harness/child.ts";
+import { cpuOfTree } from "../harness/processes.ts";
+import { pause } from "../harness/serve.ts";
 
 const WAYS = ["tcp", "listen", "pooler"];
 const PROGRAM = new URL("./server.ts", import.meta.url);

@@ -2,8 +2,8 @@
 import { createNode } from "@devts/devts";
 import { KeyedObject, objects } from "@devts/devts/objects";
 import { postgres } from "@devts/devts/storage/postgres";
-import { median } from "../figures.ts";
-import { pause, quiet, serve } from "../serve.ts";
+import { median } from "../report/figures.ts";
+import { pause, quiet, serve } from "../harness/serve.ts";
 
 const KEYS = Array.from({ length: 300 }, (_, i) => `key ${i}`);
 

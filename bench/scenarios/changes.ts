@@ -1,6 +1,6 @@
 /** The command that all programs of `registers.ts` have in common. */
-import { now } from "../serve.ts";
-import type { Named, Values } from "../values.ts";
+import { now } from "../harness/serve.ts";
+import type { Named, Values } from "../harness/values.ts";
 
 const VALUE = "x".repeat(100);
 

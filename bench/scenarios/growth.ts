@@ -8,9 +8,9 @@ import { map } from "@devts/devts/state";
 import { swim } from "@devts/routing/swim";
 import type { Transport } from "@devts/transport";
 import { memory } from "@devts/transport/memory";
-import { OTHERS, OWN } from "../chart.ts";
-import { silent, until } from "../serve.ts";
-import { bars, type Group } from "../svg.ts";
+import { OTHERS, OWN } from "../events/chart.ts";
+import { silent, until } from "../harness/serve.ts";
+import { bars, type Group } from "../report/svg.ts";
 import type { Scenario, ScenarioOptions } from "./scenario.ts";
 
 /** Time for which each cost is measured, in ms. */
@@ -21,7 +21,7 @@ const SAMPLE = 10;
 const GROWN = 3;
 /** Number of requests and names that nodes accept. */
 const LIMIT = 1_000_000;
-const IMAGE = new URL("../growth.svg", import.meta.url);
+const IMAGE = new URL("./growth.svg", import.meta.url);
 
 /** Runs an operation `count` times. */
 type Operation = (count: number) => Promise<void>;

@@ -2,9 +2,9 @@
  * Compares how many values per second change by compare-and-set: through voters, Redis, etcd and
  * JetStream. The programs are `registers_node.ts` and `change_*.ts` in `peers/programs/`.
  */
-import { Child } from "../child.ts";
-import { median } from "../figures.ts";
-import { newFolder } from "../folder.ts";
+import { Child } from "../harness/child.ts";
+import { median } from "../report/figures.ts";
+import { newFolder } from "../harness/folder.ts";
 import { startBroker, startRedisServer } from "../peers/broker.ts";
 import { installPackages, installServer } from "../peers/install.ts";
 import { startPeer } from "../peers/program.ts";

@@ -8,7 +8,7 @@ import { createNode } from "@devts/devts";
 import { type Coordination, coordination } from "@devts/node/coordination";
 import { natsRegisters } from "@devts/node/coordination/nats";
 import { sqlite } from "@devts/node/storage/sqlite";
-import { quiet, serve } from "../serve.ts";
+import { quiet, serve } from "../harness/serve.ts";
 import { changing } from "./changes.ts";
 
 const [id = ""] = Deno.args;

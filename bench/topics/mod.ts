@@ -10,11 +10,11 @@
  */
 import { parseArgs } from "@std/cli/parse-args";
 import { install } from "../apps/install.ts";
-import { median } from "../figures.ts";
-import { newFolder } from "../folder.ts";
-import { cpuOfTree } from "../processes.ts";
-import { now, pause } from "../serve.ts";
-import type { Named } from "../values.ts";
+import { median } from "../report/figures.ts";
+import { newFolder } from "../harness/folder.ts";
+import { cpuOfTree } from "../harness/processes.ts";
+import { now, pause } from "../harness/serve.ts";
+import type { Named } from "../harness/values.ts";
 import {
   type Cluster,
   OTHERS,

@@ -10,7 +10,7 @@ import { HocuspocusProvider } from "@hocuspocus/provider";
 import { WebsocketProvider } from "y-websocket";
 // @ts-ignore -- installed when it is first needed
 import { Doc } from "yjs";
-import { until } from "../../serve.ts";
+import { until } from "../../harness/serve.ts";
 import { serve } from "./role.ts";
 
 /** Number of users, each with a session. */

@@ -9,7 +9,7 @@ import { WebSocketServer } from "ws";
 import type { Node } from "@devts/devts";
 import type { ClientSocket } from "@devts/devts/documents";
 import type { Jobs } from "@devts/devts/jobs";
-import { quiet } from "../../serve.ts";
+import { quiet } from "../../harness/serve.ts";
 import { Application } from "./apps_features.ts";
 import { HISTORY } from "./apps_chat.ts";
 import type { Order } from "./apps_orders.ts";

@@ -1,8 +1,8 @@
 /** The features of the application in `bench:apps`, and the calls of its users. */
 import type { Node } from "@devts/devts";
 import type { Jobs } from "@devts/devts/jobs";
-import { now, pause } from "../../serve.ts";
-import type { Named } from "../../values.ts";
+import { now, pause } from "../../harness/serve.ts";
+import type { Named } from "../../harness/values.ts";
 import { CONCURRENCY, type Handler, QUEUES } from "./apps_server.ts";
 import { load } from "./built.ts";
 import { fail } from "./role.ts";

@@ -12,8 +12,8 @@ import express from "express";
 // @ts-ignore -- installed when it is first needed
 import session from "express-session";
 import type { StoreClass } from "@devts/devts/adapters/express-session";
-import { type Command, now, pause } from "../../serve.ts";
-import type { Values } from "../../values.ts";
+import { type Command, now, pause } from "../../harness/serve.ts";
+import type { Values } from "../../harness/values.ts";
 import { chatServer, type Rooms } from "./apps_chat.ts";
 import { fillOrders, type Orders, searchOrders } from "./apps_orders.ts";
 import { fail, serve } from "./role.ts";

@@ -7,7 +7,7 @@
 
 // @ts-ignore -- installed when it is first needed
 import { Packr } from "msgpackr/pack";
-import type { Item } from "../../payload.ts";
+import type { Item } from "../../events/payload.ts";
 import type { Subscriber } from "./role.ts";
 
 const packr = new Packr({ useRecords: false });

@@ -5,8 +5,8 @@
  * @module
  */
 
-import { devtsCommands } from "../../devts_commands.ts";
-import { quiet } from "../../serve.ts";
+import { devtsCommands } from "../../events/devts_commands.ts";
+import { quiet } from "../../harness/serve.ts";
 import { cpuTime, serve } from "./role.ts";
 
 const built = new URL("../../../dist/mod.js", import.meta.url).href;

@@ -21,9 +21,9 @@ import { yamux } from "@libp2p/yamux";
 import { multiaddr } from "@multiformats/multiaddr";
 // @ts-ignore -- installed when it is first needed
 import { createLibp2p } from "libp2p";
-import type { Kind } from "../../peer.ts";
-import { REQUEST_SIZE } from "../../requests.ts";
-import { until } from "../../serve.ts";
+import type { Kind } from "../../events/peer.ts";
+import { REQUEST_SIZE } from "../../events/requests.ts";
+import { until } from "../../harness/serve.ts";
 import { encode, take } from "./codec.ts";
 import { Pending } from "./pending.ts";
 import {

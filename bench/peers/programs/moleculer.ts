@@ -8,8 +8,8 @@
 import { Buffer } from "node:buffer";
 // @ts-ignore -- installed when it is first needed
 import moleculer from "moleculer";
-import { type Item, SIZES } from "../../payload.ts";
-import type { Kind } from "../../peer.ts";
+import { type Item, SIZES } from "../../events/payload.ts";
+import type { Kind } from "../../events/peer.ts";
 import {
   fail,
   KINDS,

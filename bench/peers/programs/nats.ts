@@ -7,7 +7,7 @@
 
 // @ts-ignore -- installed when it is first needed
 import { connect } from "@nats-io/transport-node";
-import type { Kind } from "../../peer.ts";
+import type { Kind } from "../../events/peer.ts";
 import { encode, take } from "./codec.ts";
 import {
   fail,

@@ -9,7 +9,7 @@ import { createInterface } from "node:readline";
 import { sql } from "drizzle-orm";
 import { drizzle } from "drizzle-orm/node-postgres";
 import { bigint, integer, pgTable, text } from "drizzle-orm/pg-core";
-import { answer, type Command, pause, quiet } from "../../serve.ts";
+import { answer, type Command, pause, quiet } from "../../harness/serve.ts";
 import { DEFAULTS, load } from "./built.ts";
 
 const STEPS = 10;

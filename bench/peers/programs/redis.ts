@@ -8,7 +8,7 @@
 import { Buffer } from "node:buffer";
 // @ts-ignore -- installed when it is first needed
 import { Redis } from "ioredis";
-import type { Kind } from "../../peer.ts";
+import type { Kind } from "../../events/peer.ts";
 import { encode, take } from "./codec.ts";
 import { Pending } from "./pending.ts";
 import {

@@ -7,7 +7,7 @@
 
 import { readFileSync } from "node:fs";
 import process from "node:process";
-import { Arrivals } from "../../arrivals.ts";
+import { Arrivals } from "../../events/arrivals.ts";
 import {
   type Item,
   itemOf,
@@ -15,12 +15,12 @@ import {
   SIZES,
   stamp,
   template,
-} from "../../payload.ts";
-import type { Kind } from "../../peer.ts";
-import { requests } from "../../requests.ts";
-import { parseCpu } from "../../processes.ts";
-import { answer, type Command, now } from "../../serve.ts";
-import type { Named } from "../../values.ts";
+} from "../../events/payload.ts";
+import type { Kind } from "../../events/peer.ts";
+import { requests } from "../../events/requests.ts";
+import { parseCpu } from "../../harness/processes.ts";
+import { answer, type Command, now } from "../../harness/serve.ts";
+import type { Named } from "../../harness/values.ts";
 
 /** The functions of a publisher, which is also the client of requests. */
 export interface Publisher<Message> {

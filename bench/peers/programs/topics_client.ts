@@ -3,9 +3,9 @@
  *
  * @module
  */
-import { median } from "../../figures.ts";
-import { type Command, now } from "../../serve.ts";
-import type { Values } from "../../values.ts";
+import { median } from "../../report/figures.ts";
+import { type Command, now } from "../../harness/serve.ts";
+import type { Values } from "../../harness/values.ts";
 import { serve } from "./role.ts";
 
 /** A message of about 130 bytes. */

@@ -7,7 +7,7 @@ import process from "node:process";
 import { getHeapStatistics } from "node:v8";
 import type { Node } from "@devts/devts";
 import type { Consumer, Topic } from "@devts/devts/topics";
-import { collectGarbage, quiet } from "../../serve.ts";
+import { collectGarbage, quiet } from "../../harness/serve.ts";
 import { DEFAULTS, load } from "./built.ts";
 import { nextOrder, type Order, repeat, serveLog } from "./topics_client.ts";
 

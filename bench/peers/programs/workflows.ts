@@ -1,5 +1,5 @@
 /**
- * A server of `bench/workflows.ts` and `bench:apps`, with the built package of devts or with DBOS. Its arguments
+ * A server of `bench/apps/workflows.ts` and `bench:apps`, with the built package of devts or with DBOS. Its arguments
  * are the system, the URL of the database, and the secret.
  *
  * @module
@@ -14,7 +14,7 @@ import {
   now,
   pause,
   quiet,
-} from "../../serve.ts";
+} from "../../harness/serve.ts";
 import { DEFAULTS, load } from "./built.ts";
 
 /** Number of steps of a short run. */

@@ -7,7 +7,7 @@
 
 // @ts-ignore -- installed when it is first needed
 import { Dealer, Pull, Push, Router, Subscriber, XPublisher } from "zeromq";
-import type { Kind } from "../../peer.ts";
+import type { Kind } from "../../events/peer.ts";
 import { encode, take } from "./codec.ts";
 import { Pending } from "./pending.ts";
 import {

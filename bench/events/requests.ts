@@ -5,7 +5,7 @@
  */
 
 import { FIRST, sequenceOf, SIZES, stamp, template } from "./payload.ts";
-import type { Named } from "./values.ts";
+import type { Named } from "../harness/values.ts";
 
 /** Length of a request and of its reply, in bytes. */
 export const REQUEST_SIZE: number = SIZES.bytes128;

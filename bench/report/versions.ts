@@ -1,6 +1,6 @@
 /** Returns the versions of devts, its codec and the runtime, and describes the machine. */
-import { ROOT } from "../tools/members.ts";
-import { Values } from "./values.ts";
+import { ROOT } from "../../tools/members.ts";
+import { Values } from "../harness/values.ts";
 
 /** Versions by the name of the program or machine part. */
 export type Versions = Readonly<Record<string, string>>;

@@ -1,7 +1,7 @@
 /** Formats the results of the benchmark as Markdown. */
-import type { Figures } from "./figures.ts";
+import type { Figures } from "../report/figures.ts";
 import type { Result, Work } from "./measure.ts";
-import type { Versions } from "./versions.ts";
+import type { Versions } from "../report/versions.ts";
 
 /** The results of all workloads. */
 export interface Report {

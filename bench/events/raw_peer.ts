@@ -3,9 +3,9 @@
  * `raw.ts`.
  */
 import type { CarrierName } from "./carriers.ts";
-import { Child } from "./child.ts";
+import { Child } from "../harness/child.ts";
 import type { Peer } from "./peer.ts";
-import { own } from "./versions.ts";
+import { own } from "../report/versions.ts";
 
 const PROGRAM = new URL("raw.ts", import.meta.url);
 

@@ -14,7 +14,7 @@ import {
   template,
 } from "./payload.ts";
 import { REQUEST_SIZE, requests } from "./requests.ts";
-import { type Command, now, until } from "./serve.ts";
+import { type Command, now, until } from "../harness/serve.ts";
 
 /** The events of the benchmark. */
 export interface Events {

@@ -1,5 +1,5 @@
 /** Programs that a benchmark measures, each in a child process. Their other end is `serve.ts`. */
-import { CommandProcess } from "../tests/harness/command_process.ts";
+import { CommandProcess } from "../../tests/harness/command_process.ts";
 import { type Named, Values } from "./values.ts";
 
 /** Options of {@linkcode Child}. */

@@ -5,7 +5,7 @@
  * megabytes are those of one key. The others are URLs of empty databases; without them, it uses SQLite. It needs Linux.
  */
 import { deepStrictEqual } from "node:assert";
-import { BacklogServer } from "../tests/harness/backlog_server.ts";
+import { BacklogServer } from "../../tests/harness/backlog_server.ts";
 
 const [jobs = "100000", megabytes = "0", from, to] = Deno.args;
 await using stack = new AsyncDisposableStack();

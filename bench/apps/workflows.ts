@@ -15,14 +15,14 @@
 import { loadavg } from "node:os";
 import { parseArgs } from "@std/cli/parse-args";
 import { createSecret, encodeSecret } from "@devts/protocol/secret";
-import { Postgres, sql } from "../tests/harness/_postgres.ts";
-import { install } from "./apps/install.ts";
-import { Child } from "./child.ts";
-import { median } from "./figures.ts";
-import { newFolder } from "./folder.ts";
-import { UNDER_NODE } from "./peers/program.ts";
-import { cpuOf, cpuOfTree } from "./processes.ts";
-import { now, pause } from "./serve.ts";
+import { Postgres, sql } from "../../tests/harness/_postgres.ts";
+import { install } from "./install.ts";
+import { Child } from "../harness/child.ts";
+import { median } from "../report/figures.ts";
+import { newFolder } from "../harness/folder.ts";
+import { UNDER_NODE } from "../peers/program.ts";
+import { cpuOf, cpuOfTree } from "../harness/processes.ts";
+import { now, pause } from "../harness/serve.ts";
 
 const TURNS = 7;
 const WIDE = { runs: 1, width: 1, steps: 2_000 };
@@ -44,7 +44,7 @@ const database = stack.use(
 
 async function serve(system = "devts"): Promise<Child> {
   const child = stack.use(
-    new Child(new URL("./peers/programs/workflows.ts", import.meta.url), {
+    new Child(new URL("../peers/programs/workflows.ts", import.meta.url), {
       ...UNDER_NODE,
       flags: [...UNDER_NODE.flags ?? [], "--expose-gc"],
       args: [system, database.url, secret],

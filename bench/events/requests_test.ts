@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { stamp } from "./payload.ts";
 import { percentiles, requests } from "./requests.ts";
-import { Values } from "./values.ts";
+import { Values } from "../harness/values.ts";
 
 async function wrong(
   request: (bytes: Uint8Array<ArrayBuffer>) => Promise<Uint8Array>,

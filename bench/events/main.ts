@@ -20,8 +20,8 @@
 
 import { createSecret, encodeSecret } from "@devts/protocol/secret";
 import { parseArgs } from "@std/cli/parse-args";
-import { unpackReleased } from "../tests/harness/released.ts";
-import { ROOT } from "../tools/members.ts";
+import { unpackReleased } from "../../tests/harness/released.ts";
+import { ROOT } from "../../tools/members.ts";
 import { compare, comparisonTable } from "./against.ts";
 import { chart } from "./chart.ts";
 import {
@@ -35,7 +35,7 @@ import { measure, type Work } from "./measure.ts";
 import type { Peer } from "./peer.ts";
 import { raw, rawOver } from "./raw_peer.ts";
 import { markdown, type Missing, type Report, type Table } from "./report.ts";
-import { platform, type Versions } from "./versions.ts";
+import { platform, type Versions } from "../report/versions.ts";
 import { WORKS } from "./works.ts";
 
 const USAGE = `Usage: deno task bench [TEXT] [OPTION]
@@ -132,7 +132,10 @@ async function compareWith(
   }
   await using stack = new AsyncDisposableStack();
   stack.defer(() => Deno.remove(root, { recursive: true }));
-  const earlier = devtsIn(new URL("bench/", root), commit);
+  // Up to 0.7.0, the program is directly in `bench/`.
+  const folder = await Deno.stat(new URL("bench/events/", root))
+    .then(() => "bench/events/", () => "bench/");
+  const earlier = devtsIn(new URL(folder, root), commit);
   const comparisons = [];
   for (const work of works) {
     const progress = (line: string) => console.error(`${work.name}: ${line}`);
@@ -144,7 +147,7 @@ async function compareWith(
 
 /** The import is dynamic, because it installs the packages of the other systems. */
 async function allSystems(): Promise<Systems> {
-  const { peers } = await import("./peers/mod.ts");
+  const { peers } = await import("../peers/mod.ts");
   const others = await peers();
   return {
     peers: [raw, devts, devtsReusing, ...others.peers],

@@ -1,8 +1,8 @@
 /** Starts the processes of devts for the benchmark. Their program is `devts.ts`. */
 import type { CarrierName } from "./carriers.ts";
-import { Child, type SpawnOptions } from "./child.ts";
+import { Child, type SpawnOptions } from "../harness/child.ts";
 import type { Party, Peer, StartOptions } from "./peer.ts";
-import { own } from "./versions.ts";
+import { own } from "../report/versions.ts";
 
 /** This project with its defaults: TCP and msgpackr. */
 export const devts: Peer = devtsIn(new URL("./", import.meta.url), "devts");
@@ -51,7 +51,7 @@ export function devtsIn(
  * @param command The command that runs a program, such as `node`.
  */
 export function devtsOn(command: string): Peer {
-  const program = new URL("peers/programs/devts.ts", import.meta.url);
+  const program = new URL("../peers/programs/devts.ts", import.meta.url);
   const options = { runtime: [command], flags: [] };
   return {
     ...devts,

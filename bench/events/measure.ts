@@ -2,10 +2,10 @@
  * Runs one workload of the benchmark on all systems, in alternating turns, and returns their
  * speed, CPU time and memory. Each system runs in processes of its own.
  */
-import { type Figures, fitting, median, medians } from "./figures.ts";
+import { type Figures, fitting, median, medians } from "../report/figures.ts";
 import { FIRST } from "./payload.ts";
 import type { Kind, Party, Peer } from "./peer.ts";
-import { cpuOf, residentOf } from "./processes.ts";
+import { cpuOf, residentOf } from "../harness/processes.ts";
 
 /** A measured workload. Its name is unique and meant for people. */
 export type Work = Broadcast | Requests;

@@ -1,4 +1,4 @@
-import type { Child } from "./child.ts";
+import type { Child } from "../harness/child.ts";
 
 /** The content of the published messages. */
 export type Kind = "object128" | "bytes128" | "bytes1k" | "bytes64k";

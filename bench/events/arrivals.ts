@@ -1,7 +1,7 @@
 /** Checks the messages that arrive at a subscriber of the benchmark. */
 import { isRight, isWhole, type Item, sequenceOf, SIZES } from "./payload.ts";
 import type { Kind } from "./peer.ts";
-import type { Named } from "./values.ts";
+import type { Named } from "../harness/values.ts";
 
 /** One in this many messages is compared byte by byte. */
 const SAMPLED = 1_024;

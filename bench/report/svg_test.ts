@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
-import { OTHERS, OWN } from "./chart.ts";
+import { OTHERS, OWN } from "../events/chart.ts";
 import { bars, GREY } from "./svg.ts";
 
 /** Returns the relative luminance of an sRGB colour, as WCAG 2 defines it. */

@@ -1,6 +1,6 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { compare, comparisonTable } from "./against.ts";
-import { Child } from "./child.ts";
+import { Child } from "../harness/child.ts";
 import type { Work } from "./measure.ts";
 import type { Peer } from "./peer.ts";
 

@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { Arrivals, type ArrivalsOptions } from "./arrivals.ts";
 import { FIRST, itemOf, SIZES, stamp, template } from "./payload.ts";
-import { Values } from "./values.ts";
+import { Values } from "../harness/values.ts";
 
 function arrivals(options: Partial<ArrivalsOptions> = {}): Arrivals {
   return new Arrivals({ cpuTime: () => 0, ...options });

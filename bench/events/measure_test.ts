@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { Child } from "./child.ts";
+import { Child } from "../harness/child.ts";
 import { measure, type Work } from "./measure.ts";
 import type { Peer } from "./peer.ts";
 

@@ -1,6 +1,6 @@
 /** Draws the results of the benchmark as a bar chart. */
 import { rateText, ratioText, type Table } from "./report.ts";
-import { bars, GREY, type Group } from "./svg.ts";
+import { bars, GREY, type Group } from "../report/svg.ts";
 
 /** Colour of the bar of this project. */
 export const OWN = "#2f81f7";

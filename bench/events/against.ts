@@ -5,7 +5,7 @@
  * number of messages. The speed of a process depends on what its compiler has chosen, so each turn starts
  * new processes.
  */
-import { type Estimate, estimate, fitting } from "./figures.ts";
+import { type Estimate, estimate, fitting } from "../report/figures.ts";
 import { Contestant, inTime, rotated, type Work } from "./measure.ts";
 import type { Peer } from "./peer.ts";
 

@@ -24,7 +24,7 @@ import {
 } from "./payload.ts";
 import type { Kind } from "./peer.ts";
 import { requests } from "./requests.ts";
-import { cpuTime, now, serve } from "./serve.ts";
+import { cpuTime, now, serve } from "../harness/serve.ts";
 
 const BATCH = 65_536;
 /** For messages that would fill a normal batch alone. */

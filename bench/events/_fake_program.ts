@@ -5,7 +5,7 @@
  * @module
  */
 
-import { serve } from "./serve.ts";
+import { serve } from "../harness/serve.ts";
 
 const wrong = Number(Deno.args[0]);
 let sum = 0;

@@ -8,7 +8,7 @@
 import { createNode } from "@devts/devts";
 import { quic } from "@devts/transport/quic";
 import { devtsCommands, type Events } from "./devts_commands.ts";
-import { cpuTime, quiet, serve } from "./serve.ts";
+import { cpuTime, quiet, serve } from "../harness/serve.ts";
 
 const [carrier = "tcp", secret = "", reuse = ""] = Deno.args;
 const isQuic = carrier === "quic";
