@@ -62,11 +62,12 @@ Deno.test("`new` writes projects that are formatted, and whose tests pass", () =
   }));
 
 Deno.test("the template `ledger` has the files of the examples", async () => {
-  const files = { ...LEDGER_FILES, "marketplace/db/pglite.ts": PGLITE_FILE };
-  for (const [path, text] of Object.entries(files)) {
-    const example = new URL(`../../examples/${path}`, import.meta.url);
-    assertEquals(text, await Deno.readTextFile(example));
+  const read = (path: string): Promise<string> =>
+    Deno.readTextFile(new URL(`../../examples/${path}`, import.meta.url));
+  for (const [path, text] of Object.entries(LEDGER_FILES)) {
+    assertEquals(text, await read(`apps/${path}`));
   }
+  assertEquals(PGLITE_FILE, await read("marketplace/db/pglite.ts"));
 });
 
 Deno.test("a new ledger keeps its data through kills and a restart, and refuses a second process", () =>

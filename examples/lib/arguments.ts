@@ -13,7 +13,7 @@ export interface Option {
 
 /** The arguments and options of a program. */
 export interface Usage {
-  /** The program with its arguments, such as `web.ts [cluster port] [host port]`. */
+  /** The program with its arguments, such as `events/web.ts [cluster port] [host port]`. */
   readonly synopsis: string;
   /** The permissions that the program needs, such as `--allow-net=127.0.0.1`. */
   readonly permissions: string;

@@ -16,7 +16,7 @@ const WIDTH = 1_060;
 /** Time for which the page measures rates, in ms. */
 const MEASURING = 12_000;
 
-await using demo = start("demo.ts", ["--keep"]);
+await using demo = start("demo/demo.ts", ["--keep"]);
 const [url = ""] = await demo.line(/http:\S+/);
 await using browser = await openPage(findChromium() ?? "chromium", url, [
   "--hide-scrollbars",

@@ -1,3 +1,3 @@
 /** The ledger, for the tests in other folders. */
-export { useLedger } from "../ledger.ts";
-export type { Entry } from "../ledger/accounts.ts";
+export { useLedger } from "../apps/ledger.ts";
+export type { Entry } from "../apps/ledger/accounts.ts";

@@ -2,7 +2,7 @@
 import type { Codec } from "@devts/protocol";
 import { msgpackr } from "@devts/protocol/msgpackr";
 import { memory } from "@devts/transport/memory";
-import { beaconRouter } from "../own_router.ts";
+import { beaconRouter } from "../layers/own_router.ts";
 
 const inner = msgpackr();
 const codec: Codec = {

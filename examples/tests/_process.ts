@@ -47,7 +47,7 @@ export interface StartOptions {
 /**
  * Starts an example.
  *
- * @param script Its file in `examples/`, such as `web.ts`. With the option `permissions`, it can be any URL.
+ * @param script Its file in `examples/`, such as `events/web.ts`. With the option `permissions`, it can be any URL.
  */
 export function start(
   script: string,

@@ -4,7 +4,7 @@ import {
   type Node,
   type NodeOptions,
 } from "@devts/devts";
-import { chat, type ChatEvents } from "../chat.ts";
+import { chat, type ChatEvents } from "../events/chat.ts";
 
 /** A logger without output. */
 export const silent: Logger = { debug() {}, info() {}, warn() {}, error() {} };

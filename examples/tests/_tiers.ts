@@ -159,7 +159,7 @@ export class Tiers implements AsyncDisposable {
     tier: string,
     { url, through = [], host = "127.0.0.1", env }: Place,
   ): Process {
-    const process = start("tiers.ts", [tier], {
+    const process = start("apps/tiers.ts", [tier], {
       permissions: ["-A", "--no-check"],
       through,
       env: {

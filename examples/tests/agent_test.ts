@@ -5,7 +5,7 @@ import { memoryStorage } from "@devts/devts/storage";
 import { testClock } from "@devts/devts/testing";
 import { memory } from "@devts/devts/transport/memory";
 import { silent } from "./_support.ts";
-import { agentApi, type Model, type Turn } from "../agent.ts";
+import { agentApi, type Model, type Turn } from "../apps/agent.ts";
 
 type Api = ReturnType<typeof agentApi>;
 

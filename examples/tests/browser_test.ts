@@ -3,8 +3,8 @@ import type { Member, Node } from "@devts/devts";
 import { webSocketListener } from "@devts/devts/transport/websocket";
 import { Hono } from "hono";
 import { findChromium, openPage } from "./_chromium.ts";
-import { bundlePage, serveSite, siteNode } from "../browser.ts";
-import type { PageEvents } from "../browser_page.ts";
+import { bundlePage, serveSite, siteNode } from "../events/browser.ts";
+import type { PageEvents } from "../events/browser_page.ts";
 
 const chromium = findChromium();
 const script = await bundlePage();

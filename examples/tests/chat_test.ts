@@ -3,7 +3,7 @@ import { createNode } from "@devts/devts";
 import { memory } from "@devts/devts/transport/memory";
 import { start } from "./_process.ts";
 import { greet, meet, silent } from "./_support.ts";
-import { chat, type ChatEvents } from "../chat.ts";
+import { chat, type ChatEvents } from "../events/chat.ts";
 
 Deno.test("chat() prints the lines of others with their names", async () => {
   const { ada, bob } = await greet("memory://ada", { transport: memory() });
@@ -27,16 +27,16 @@ Deno.test("chat() replaces control characters", async () => {
 });
 
 Deno.test("chat.ts sends typed lines and prints those of others", async () => {
-  await using ada = start("chat.ts", ["--name", "Ada"]);
+  await using ada = start("events/chat.ts", ["--name", "Ada"]);
   const [, port = ""] = await ada.line(/cluster port (\d+)/);
-  await using bob = start("chat.ts", [port, "--name", "Bob"]);
+  await using bob = start("events/chat.ts", [port, "--name", "Bob"]);
   await ada.line(/^\* Bob is here$/);
   await ada.type("hello");
   await bob.line(/^Ada: hello$/);
 });
 
 Deno.test("chat.ts ends with its input", async () => {
-  await using ada = start("chat.ts", []);
+  await using ada = start("events/chat.ts", []);
   await ada.line(/cluster port/);
   await ada.endInput();
   assertEquals((await ada.status).code, 0);

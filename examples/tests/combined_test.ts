@@ -2,8 +2,8 @@ import { assertEquals } from "@std/assert";
 import { createNode } from "@devts/devts";
 import { memory } from "@devts/devts/transport/memory";
 import type { Transport } from "@devts/devts/transport";
-import { combine, type Combined } from "../combined.ts";
-import type { WebEvents } from "../web.ts";
+import { combine, type Combined } from "../events/combined.ts";
+import type { WebEvents } from "../events/web.ts";
 import { start } from "./_process.ts";
 import { meet, silent } from "./_support.ts";
 
@@ -56,10 +56,10 @@ Deno.test("combined.ts serves, replicates and writes with one process per node",
       "--output",
       `${folder}/${name}`,
     ];
-    await using one = start("combined.ts", output("one"));
+    await using one = start("events/combined.ts", output("one"));
     const [, port = ""] = await one.line(/cluster port (\d+)/);
     const [, host = ""] = await one.line(/host port (\d+)/);
-    await using two = start("combined.ts", [port, ...output("two")]);
+    await using two = start("events/combined.ts", [port, ...output("two")]);
     await two.line(/host port (\d+)/);
     const response = await fetch(`http://127.0.0.1:${host}/value/tea`);
     assertEquals(await response.text(), "'tea'");

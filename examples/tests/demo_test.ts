@@ -7,7 +7,9 @@ class Demo implements AsyncDisposable {
   readonly process: Process;
 
   constructor(...args: string[]) {
-    this.process = start("demo.ts", args, { env: { TMPDIR: this.#temporary } });
+    this.process = start("demo/demo.ts", args, {
+      env: { TMPDIR: this.#temporary },
+    });
   }
 
   get output(): string {

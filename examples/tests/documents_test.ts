@@ -80,7 +80,7 @@ Deno.test({
   sanitizeResources: false,
   async fn() {
     assert(chromium !== null);
-    await using servers = new Servers("documents.ts");
+    await using servers = new Servers("integrations/documents.ts");
     const urls = [1, 2, 3].map((id) => servers.url(id, "", "ws"));
     for (const id of [1, 2, 3]) await servers.line(id, /^serves on /);
     await using pages = new Pages(await bundlePage());

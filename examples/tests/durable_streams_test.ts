@@ -117,7 +117,9 @@ async function survivesKills(servers: Servers): Promise<void> {
 }
 
 Deno.test("three servers of Durable Streams", async (test) => {
-  await using servers = new Servers("durable_streams.ts", { LONG_POLL: "500" });
+  await using servers = new Servers("stores/durable_streams.ts", {
+    LONG_POLL: "500",
+  });
   await using stack = new AsyncDisposableStack();
   const folder = await Deno.makeTempDir({ prefix: "devts_conformance_" });
   stack.defer(() => Deno.remove(folder, { recursive: true }));

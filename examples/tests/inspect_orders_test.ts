@@ -4,7 +4,7 @@ import { createNode } from "@devts/devts";
 import { mount } from "@devts/devts/define";
 import { inspect } from "@devts/devts/inspect";
 import { memoryStorage } from "@devts/devts/storage";
-import { purchaseOf, shop } from "../demo_orders.ts";
+import { purchaseOf, shop } from "../demo/demo_orders.ts";
 import { findChromium, openPage } from "./_chromium.ts";
 
 const chromium = findChromium();

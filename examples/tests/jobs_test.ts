@@ -4,7 +4,7 @@ import { Servers } from "./_servers.ts";
 const MINUTE = 60_000;
 
 Deno.test("jobs.ts sends all mails while its servers are killed, stopped and restarted", async () => {
-  await using servers = new Servers("jobs.ts");
+  await using servers = new Servers("apps/jobs.ts");
   const accepted: string[] = [];
   let isOver = false;
   /** Adds one mail after the other. */

@@ -3,7 +3,7 @@ import { createNode, type Node } from "@devts/devts";
 import { map, type ReplicatedMap } from "@devts/devts/state";
 import { memory } from "@devts/devts/transport/memory";
 import type { Transport } from "@devts/devts/transport";
-import { kvApp } from "../kv.ts";
+import { kvApp } from "../stores/kv.ts";
 import { linesOf } from "../lib/lines.ts";
 import { type Process, start } from "./_process.ts";
 import { meet, silent } from "./_support.ts";
@@ -141,7 +141,7 @@ async function kvProcess(
   data: string,
   replicas: number,
 ): Promise<Running> {
-  const process = start("kv.ts", [
+  const process = start("stores/kv.ts", [
     ...entry === "" ? [] : [entry],
     ...["--replicas", `${replicas}`, "--data", data],
   ]);
@@ -176,7 +176,7 @@ Deno.test("kv.ts keeps acknowledged writes when all nodes are killed", async () 
 });
 
 Deno.test("kv.ts ends even with connected watchers", async () => {
-  await using process = start("kv.ts", []);
+  await using process = start("stores/kv.ts", []);
   const [, port = ""] = await process.line(/host port (\d+)/);
   const { body } = await fetch(`http://127.0.0.1:${port}/watch`);
   const reader = body?.getReader();

@@ -5,7 +5,7 @@ Deno.test("leader.ts writes each bill once, also if a leader is stopped or kille
   const files = await Deno.makeTempDir();
   try {
     const run = (id: string, ...entry: string[]): Process =>
-      start("leader.ts", [...entry, "--id", id, "--files", files]);
+      start("stores/leader.ts", [...entry, "--id", id, "--files", files]);
     await using a = run("a");
     const [, port = ""] = await a.line(/cluster port (\d+)/);
     await using b = run("b", port);

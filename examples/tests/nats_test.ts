@@ -4,7 +4,7 @@ import { natsRouter } from "@devts/devts/routing/nats";
 import { linesOf } from "../lib/lines.ts";
 import { start } from "./_process.ts";
 import { isMember, silent } from "./_support.ts";
-import { store, webApp, type WebEvents } from "../web.ts";
+import { store, webApp, type WebEvents } from "../events/web.ts";
 
 /** The path of `nats-server`. Debian installs it in a directory that may not be in `PATH`. */
 const SERVER = [...(Deno.env.get("PATH") ?? "").split(":"), "/usr/sbin"]
@@ -232,11 +232,11 @@ test("join() says where no NATS server is", async () => {
 test("nats.ts shares its store through a NATS server", async () => {
   await using server = await natsServer();
   const url = `nats://127.0.0.1:${server.port}`;
-  await using first = start("nats.ts", [url]);
+  await using first = start("layers/nats.ts", [url]);
   const [, one = ""] = await first.line(/host port (\d+)/);
   const set = await fetch(`http://127.0.0.1:${one}/set/colour/blue`);
   await set.body?.cancel();
-  await using second = start("nats.ts", [url]);
+  await using second = start("layers/nats.ts", [url]);
   const [, two = ""] = await second.line(/host port (\d+)/);
   const response = await fetch(`http://127.0.0.1:${two}/store`);
   assertEquals(await response.json(), { colour: "blue" });

@@ -7,7 +7,13 @@ Deno.test("nightly_report.ts writes each report once, also if its process is kil
   processes.defer(() => Deno.remove(files, { recursive: true }));
   const run = (id: string, ...entry: string[]): Process =>
     processes.use(
-      start("nightly_report.ts", [...entry, "--id", id, "--files", files]),
+      start("stores/nightly_report.ts", [
+        ...entry,
+        "--id",
+        id,
+        "--files",
+        files,
+      ]),
     );
   const first = run("a");
   const [, port = ""] = await first.line(/cluster port (\d+)/);

@@ -2,7 +2,7 @@ import { assertEquals, assertThrows } from "@std/assert";
 import { createNode } from "@devts/devts";
 import { testCodec } from "@devts/devts/protocol/testing";
 import { memory } from "@devts/devts/transport/memory";
-import { camera, cbor } from "../own_codec.ts";
+import { camera, cbor } from "../layers/own_codec.ts";
 import { start } from "./_process.ts";
 import { greet, meet, silent } from "./_support.ts";
 
@@ -50,9 +50,9 @@ Deno.test("One event of a contract has its own codec", async () => {
 });
 
 Deno.test("own_codec.ts runs the chat of chat.ts", async () => {
-  await using ada = start("own_codec.ts", ["--name", "Ada"]);
+  await using ada = start("layers/own_codec.ts", ["--name", "Ada"]);
   const [, port = ""] = await ada.line(/cluster port (\d+)/);
-  await using bob = start("own_codec.ts", [port]);
+  await using bob = start("layers/own_codec.ts", [port]);
   await ada.line(/is here$/);
   await ada.type("hello");
   await bob.line(/^Ada: hello$/);

@@ -9,7 +9,7 @@ import {
 import { memory } from "@devts/devts/transport/memory";
 import { start } from "./_process.ts";
 import { greet } from "./_support.ts";
-import { checksummed, persistent } from "../own_plugin.ts";
+import { checksummed, persistent } from "../layers/own_plugin.ts";
 
 async function accept(listener: Listener): Promise<Connection> {
   for await (const connection of listener) return connection;
@@ -80,9 +80,9 @@ Deno.test("A chat works with custom plugins", async () => {
 });
 
 Deno.test("own_plugin.ts runs the chat of chat.ts", async () => {
-  await using ada = start("own_plugin.ts", ["--name", "Ada"]);
+  await using ada = start("layers/own_plugin.ts", ["--name", "Ada"]);
   const [, port = ""] = await ada.line(/cluster port (\d+)/);
-  await using bob = start("own_plugin.ts", [port]);
+  await using bob = start("layers/own_plugin.ts", [port]);
   await ada.line(/is here$/);
   await ada.type("hello");
   await bob.line(/^Ada: hello$/);

@@ -5,7 +5,7 @@ import { wrapTransport } from "@devts/devts/transport";
 import { memory } from "@devts/devts/transport/memory";
 import { type Process, start } from "./_process.ts";
 import { greet, isMember, meet, silent } from "./_support.ts";
-import { beaconRouter } from "../own_router.ts";
+import { beaconRouter } from "../layers/own_router.ts";
 
 interface Greeting {
   greet(name: string): string;
@@ -19,13 +19,13 @@ Deno.test("A chat works with beaconRouter()", async () => {
 });
 
 Deno.test("own_router.ts runs the chat of chat.ts over a relaying node", async () => {
-  await using ada = start("own_router.ts", ["--name", "Ada"]);
-  await using bob = start("own_router.ts", [
+  await using ada = start("layers/own_router.ts", ["--name", "Ada"]);
+  await using bob = start("layers/own_router.ts", [
     await portOf(ada),
     "--name",
     "Bob",
   ]);
-  await using cyd = start("own_router.ts", [
+  await using cyd = start("layers/own_router.ts", [
     await portOf(bob),
     "--name",
     "Cyd",

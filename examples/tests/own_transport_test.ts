@@ -3,7 +3,11 @@ import { ConnectionError } from "@devts/devts/transport";
 import { testTransport } from "@devts/devts/transport/testing";
 import { start } from "./_process.ts";
 import { greet } from "./_support.ts";
-import { certificateIn, createCertificate, stcp } from "../own_transport.ts";
+import {
+  certificateIn,
+  createCertificate,
+  stcp,
+} from "../layers/own_transport.ts";
 
 const ADDRESS = "stcp://127.0.0.1:0";
 const pem = await createCertificate();
@@ -47,9 +51,13 @@ Deno.test("own_transport.ts runs the chat of chat.ts", async () => {
   const folder = await Deno.makeTempDir();
   try {
     const shared = ["--certificate", `${folder}/stcp.pem`];
-    await using ada = start("own_transport.ts", [...shared, "--name", "Ada"]);
+    await using ada = start("layers/own_transport.ts", [
+      ...shared,
+      "--name",
+      "Ada",
+    ]);
     const [, port = ""] = await ada.line(/stcp:\/\/.*cluster port (\d+)/);
-    await using bob = start("own_transport.ts", [port, ...shared]);
+    await using bob = start("layers/own_transport.ts", [port, ...shared]);
     await ada.line(/is here$/);
     await ada.type("hello");
     await bob.line(/^Ada: hello$/);

@@ -9,19 +9,19 @@ import { silent } from "./_support.ts";
 import { start } from "./_process.ts";
 
 const PROGRAMS = [
-  "chat.ts",
-  "demo.ts",
-  "history.ts",
-  "kv.ts",
-  "own_router.ts",
-  "own_transport.ts",
-  "combined.ts",
-  "own_codec.ts",
-  "resumable_stream.ts",
-  "socket_io.ts",
-  "value_node.ts",
-  "value_writer.ts",
-  "web.ts",
+  "events/chat.ts",
+  "demo/demo.ts",
+  "events/history.ts",
+  "stores/kv.ts",
+  "layers/own_router.ts",
+  "layers/own_transport.ts",
+  "events/combined.ts",
+  "layers/own_codec.ts",
+  "integrations/resumable_stream.ts",
+  "integrations/socket_io.ts",
+  "events/value_node.ts",
+  "events/value_writer.ts",
+  "events/web.ts",
 ];
 
 for (const script of PROGRAMS) {
@@ -46,12 +46,12 @@ for (const script of PROGRAMS) {
 
 for (
   const script of [
-    "chat.ts",
-    "history.ts",
-    "kv.ts",
-    "value_node.ts",
-    "value_writer.ts",
-    "web.ts",
+    "events/chat.ts",
+    "events/history.ts",
+    "stores/kv.ts",
+    "events/value_node.ts",
+    "events/value_writer.ts",
+    "events/web.ts",
   ]
 ) {
   Deno.test(`${script} exits with status 2 if the cluster port is invalid`, async () => {
@@ -90,7 +90,7 @@ Deno.test("interrupted() ignores a repeated signal, so that the node can leave t
   const address = await node.listen("tcp://127.0.0.1:0");
   const { promise: left, resolve: leave } = Promise.withResolvers<string>();
   node.onSystem("leave", ({ reason }) => leave(reason));
-  await using process = start("value_node.ts", [address]);
+  await using process = start("events/value_node.ts", [address]);
   await node.ready({ members: 1 });
   await process.line(/cluster port \d+/);
   process.kill("SIGINT");
@@ -102,7 +102,7 @@ Deno.test("interrupted() ignores a repeated signal, so that the node can leave t
 Deno.test("run() exits with status 1 and the reason if a program fails", async () => {
   await using other = createNode({ cluster: "other", logger: silent });
   const address = await other.listen("tcp://127.0.0.1:0");
-  await using process = start("chat.ts", [address]);
+  await using process = start("events/chat.ts", [address]);
   assertEquals((await process.status).code, 1);
   assertMatch(process.lines.at(-1) ?? "", /^error: Cannot join /);
 });

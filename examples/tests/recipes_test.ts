@@ -4,7 +4,7 @@ import { gateway } from "@devts/devts/gateway";
 import { objects } from "@devts/devts/objects";
 import { memoryStorage } from "@devts/devts/storage";
 import { testClock } from "@devts/devts/testing";
-import { Order, Room } from "../recipes.ts";
+import { Order, Room } from "../apps/recipes.ts";
 
 function nodeOf(): ReturnType<typeof createNode> {
   return createNode({

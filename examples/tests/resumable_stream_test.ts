@@ -8,7 +8,10 @@ interface Server {
 }
 
 async function server(id: string, ...args: string[]): Promise<Server> {
-  const process = start("resumable_stream.ts", [`--id=${id}`, ...args]);
+  const process = start("integrations/resumable_stream.ts", [
+    `--id=${id}`,
+    ...args,
+  ]);
   const [, clusterPort = ""] = await process.line(/cluster port (\d+)/);
   const [, url = ""] = await process.line(/serves on (\S+)/);
   return { process, clusterPort, url };

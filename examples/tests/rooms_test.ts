@@ -29,7 +29,7 @@ Deno.test({
   ignore: chromium === null || !hasNginx,
   async fn() {
     assert(chromium !== null);
-    await using servers = new Servers("rooms.ts");
+    await using servers = new Servers("apps/rooms.ts");
     const [front, ...backs] = [21, 1, 2, 3]
       .map((id) => new URL(servers.url(id, "/lobby")));
     assert(front);

@@ -7,9 +7,15 @@ async function portOf(process: Process): Promise<string> {
 }
 
 Deno.test("router_sockets.ts connects programs through other programs", async () => {
-  await using ada = start("router_sockets.ts", ["ada"]);
-  await using bob = start("router_sockets.ts", ["bob", await portOf(ada)]);
-  await using cyd = start("router_sockets.ts", ["cyd", await portOf(bob)]);
+  await using ada = start("layers/router_sockets.ts", ["ada"]);
+  await using bob = start("layers/router_sockets.ts", [
+    "bob",
+    await portOf(ada),
+  ]);
+  await using cyd = start("layers/router_sockets.ts", [
+    "cyd",
+    await portOf(bob),
+  ]);
   await ada.line(/^\* cyd is here, by way of bob$/);
   await cyd.line(/^\* ada is here, by way of bob$/);
   await ada.type("hello");
@@ -27,7 +33,7 @@ Deno.test("router_sockets.ts connects programs through other programs", async ()
 });
 
 Deno.test("router_sockets.ts survives malformed data", async () => {
-  await using ada = start("router_sockets.ts", ["ada"]);
+  await using ada = start("layers/router_sockets.ts", ["ada"]);
   const port = await portOf(ada);
   const frames = [
     [255, 255, 255, 255, 0],
@@ -44,7 +50,7 @@ Deno.test("router_sockets.ts survives malformed data", async () => {
     socket.write(Uint8Array.from(frame));
     await promise;
   }
-  await using bob = start("router_sockets.ts", ["bob", port]);
+  await using bob = start("layers/router_sockets.ts", ["bob", port]);
   await ada.line(/^\* bob is here$/);
   await bob.line(/^\* ada is here$/);
   await ada.endInput();
@@ -55,8 +61,11 @@ Deno.test("router_sockets.ts prints its usage", async () => {
   for (
     const [args, code] of [[["--help"], 0], [[], 2], [["a", "x"], 2]] as const
   ) {
-    await using process = start("router_sockets.ts", args);
+    await using process = start("layers/router_sockets.ts", args);
     assertEquals((await process.status).code, code);
-    assertStringIncludes(process.lines[0] ?? "", "examples/router_sockets.ts");
+    assertStringIncludes(
+      process.lines[0] ?? "",
+      "examples/layers/router_sockets.ts",
+    );
   }
 });

@@ -3,20 +3,33 @@
  * RUNTIMES: `RUNTIMES=node,bun`. `deno task npm` has to come first.
  */
 import { assertEquals } from "@std/assert";
+import { cp } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 import { type Process, start } from "./_process.ts";
 
 const runtimes = Deno.env.get("RUNTIMES")?.split(",") ?? [];
 /** The examples that import only devts and Hono. The others use its subpaths in the same way. */
 const PORTABLE = [
-  ...["chat.ts", "combined.ts", "history.ts", "kv.ts", "leader.ts", "nats.ts"],
-  ...["nightly_report.ts", "own_plugin.ts", "own_router.ts", "tickets.ts"],
   ...[
-    "topic_store.ts",
-    "transfer.ts",
-    "value_node.ts",
-    "value_writer.ts",
-    "web.ts",
+    "events/chat.ts",
+    "events/combined.ts",
+    "events/history.ts",
+    "stores/kv.ts",
+    "stores/leader.ts",
+    "layers/nats.ts",
+  ],
+  ...[
+    "stores/nightly_report.ts",
+    "layers/own_plugin.ts",
+    "layers/own_router.ts",
+    "stores/tickets.ts",
+  ],
+  ...[
+    "stores/topic_store.ts",
+    "events/transfer.ts",
+    "events/value_node.ts",
+    "events/value_writer.ts",
+    "events/web.ts",
   ],
 ];
 
@@ -37,13 +50,8 @@ async function project(): Promise<string> {
   }).output();
   assertEquals(code, 0, new TextDecoder().decode(stderr));
   const examples = new URL("..", import.meta.url);
-  await Deno.mkdir(`${folder}/lib`);
-  for (const path of ["./", "lib/"]) {
-    for await (const { name } of Deno.readDir(new URL(path, examples))) {
-      if (!name.endsWith(".ts")) continue;
-      const file = path + name;
-      await Deno.copyFile(new URL(file, examples), `${folder}/${file}`);
-    }
+  for (const path of ["events", "layers", "lib", "stores"]) {
+    await cp(new URL(path, examples), `${folder}/${path}`, { recursive: true });
   }
   return folder;
 }
@@ -65,9 +73,9 @@ Deno.test({
           }
         });
         await test.step(`${runtime}: chat.ts`, async () => {
-          await using ada = run("chat.ts", "--name", "Ada");
+          await using ada = run("events/chat.ts", "--name", "Ada");
           const [, port = ""] = await ada.line(/cluster port (\d+)/);
-          await using bob = start("chat.ts", [port, "--name", "Bob"]);
+          await using bob = start("events/chat.ts", [port, "--name", "Bob"]);
           await ada.line(/^\* Bob is here$/);
           await ada.type("hello");
           await bob.line(/^Ada: hello$/);
@@ -75,7 +83,7 @@ Deno.test({
           assertEquals((await ada.status).code, 0);
         });
         await test.step(`${runtime}: web.ts`, async () => {
-          await using web = run("web.ts");
+          await using web = run("events/web.ts");
           const [, port] = await web.line(/host port (\d+)/);
           const url = `http://127.0.0.1:${port}`;
           await (await fetch(`${url}/set/colour/blue`)).text();
@@ -86,14 +94,19 @@ Deno.test({
         });
         await test.step(`${runtime}: transfer.ts`, async () => {
           await Deno.mkdir(`${cwd}/downloads`, { recursive: true });
-          await using receiver = run("transfer.ts", "--to", "downloads");
+          await using receiver = run("events/transfer.ts", "--to", "downloads");
           const [, port = ""] = await receiver.line(/cluster port (\d+)/);
-          await using sender = run("transfer.ts", port, "--file", "web.ts");
+          await using sender = run(
+            "events/transfer.ts",
+            port,
+            "--file",
+            "events/web.ts",
+          );
           await sender.line(/^sent web.ts/);
           assertEquals((await sender.status).code, 0);
           assertEquals(
             await Deno.readTextFile(`${cwd}/downloads/web.ts`),
-            await Deno.readTextFile(`${cwd}/web.ts`),
+            await Deno.readTextFile(`${cwd}/events/web.ts`),
           );
         });
       }

@@ -7,7 +7,7 @@ import { createNode } from "@devts/devts";
 import { type Sessions, sessions } from "@devts/devts/sessions";
 import { memoryStorage } from "@devts/devts/storage";
 import { Servers } from "./_servers.ts";
-import { sessionsApp } from "../sessions.ts";
+import { sessionsApp } from "../integrations/sessions.ts";
 
 /** Distance from the port of Express to that of Hono. */
 const HONO = 20;
@@ -129,7 +129,7 @@ function cookieOf({ headers }: Response): string {
 }
 
 Deno.test("sessions.ts keeps a user logged in when a server is killed, and logs out at all", async () => {
-  await using servers = new Servers("sessions.ts");
+  await using servers = new Servers("integrations/sessions.ts");
   const post = { method: "POST" };
   const headers = { cookie: cookieOf(await servers.fetch("/login/ada", post)) };
   const pages = async (): Promise<string[]> => {

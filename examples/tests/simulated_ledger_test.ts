@@ -3,9 +3,9 @@ import { type App, mount } from "@devts/devts/define";
 import { simulateApp, SimulationError } from "@devts/devts/testing";
 import { PGlite } from "@electric-sql/pglite";
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { useLedger } from "../ledger.ts";
-import { accounts, events } from "../ledger/accounts.ts";
-import { readTotals } from "../ledger/totals.ts";
+import { useLedger } from "../apps/ledger.ts";
+import { accounts, events } from "../apps/ledger/accounts.ts";
+import { readTotals } from "../apps/ledger/totals.ts";
 
 type Accounts = App<{ accounts: typeof accounts }>["accounts"];
 

@@ -5,7 +5,7 @@ import { start } from "./_process.ts";
 /** Starts a server as a process, and connects a client to it. */
 async function server(args: readonly string[]) {
   const permissions = ["--allow-net=127.0.0.1", "--allow-env", "--allow-read"];
-  const process = start("socket_io.ts", args, { permissions });
+  const process = start("integrations/socket_io.ts", args, { permissions });
   const [, clusterPort = ""] = await process.line(/cluster port (\d+)/);
   const [, port = ""] = await process.line(/host port (\d+)/);
   const client: Socket = connect(`http://127.0.0.1:${port}`, {

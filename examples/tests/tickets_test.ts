@@ -5,7 +5,7 @@ Deno.test("tickets.ts sells each of 100 tickets once, also if a counter is kille
   const files = await Deno.makeTempDir();
   try {
     const run = (id: string, ...entry: string[]): Process =>
-      start("tickets.ts", [...entry, "--id", id, "--files", files]);
+      start("stores/tickets.ts", [...entry, "--id", id, "--files", files]);
     await using a = run("a");
     const [, port = ""] = await a.line(/cluster port (\d+)/);
     await using b = run("b", port);

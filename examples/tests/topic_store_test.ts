@@ -4,7 +4,7 @@ import { memoryStorage } from "@devts/devts/storage";
 import { linearizable, simulateStore } from "@devts/devts/testing";
 import { ARE_USUAL_SEEDS, testSeeds } from "../../tests/harness/seeds.ts";
 import { type Process, start } from "./_process.ts";
-import { type KeyValues, keyValues } from "../topic_store.ts";
+import { type KeyValues, keyValues } from "../stores/topic_store.ts";
 
 testSeeds(
   "the store on a topic is linearizable through compaction, partitions, crashes and wrong clocks",
@@ -39,7 +39,7 @@ Deno.test("topic_store.ts gives each visit its own number", async () => {
   const files = await Deno.makeTempDir();
   try {
     const run = (id: string, ...entry: string[]): Process =>
-      start("topic_store.ts", [...entry, "--id", id, "--files", files]);
+      start("stores/topic_store.ts", [...entry, "--id", id, "--files", files]);
     await using a = run("a");
     const [, port = ""] = await a.line(/cluster port (\d+)/);
     await using b = run("b", port);

@@ -3,7 +3,11 @@ import { createNode, StreamError } from "@devts/devts";
 import { memory } from "@devts/devts/transport/memory";
 import { start } from "./_process.ts";
 import { meet, silent } from "./_support.ts";
-import { sendFile, takeFiles, type TransferEvents } from "../transfer.ts";
+import {
+  sendFile,
+  takeFiles,
+  type TransferEvents,
+} from "../events/transfer.ts";
 
 /** Creates a file in which each byte depends on its position. */
 async function makeFile(directory: string, size: number): Promise<Uint8Array> {
@@ -109,10 +113,10 @@ Deno.test("transfer.ts sends a file to another process", async () => {
   await using from = await temporary();
   await using to = await temporary();
   const bytes = await makeFile(from.path, 5_000_000);
-  await using taker = start("transfer.ts", ["--to", to.path]);
+  await using taker = start("events/transfer.ts", ["--to", to.path]);
   const [, port = ""] = await taker.line(/cluster port (\d+)/);
   const path = `${from.path}/data.bin`;
-  await using sender = start("transfer.ts", [port, "--file", path]);
+  await using sender = start("events/transfer.ts", [port, "--file", path]);
   await sender.line(/^sent .*data\.bin to .*: 5000000 bytes$/);
   await taker.line(/^took data\.bin from .*: 5000000 bytes$/);
   assertEquals(await Deno.readFile(`${to.path}/data.bin`), bytes);

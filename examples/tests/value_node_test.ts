@@ -4,7 +4,7 @@ import { memory } from "@devts/devts/transport/memory";
 import type { Transport } from "@devts/devts/transport";
 import { start } from "./_process.ts";
 import { meet, silent } from "./_support.ts";
-import { textOf, type Value, value } from "../value_node.ts";
+import { textOf, type Value, value } from "../events/value_node.ts";
 
 interface Valued extends AsyncDisposable {
   readonly node: Node;
@@ -64,14 +64,17 @@ Deno.test('value_node.ts with "w" adds 1 to the value each second', async () => 
   await using ada = await valued("ada", null);
   await ada.shared.set(41);
   const set = next(ada.shared);
-  await using _writer = start("value_node.ts", [...ada.node.addresses, "w"]);
+  await using _writer = start("events/value_node.ts", [
+    ...ada.node.addresses,
+    "w",
+  ]);
   assertEquals(await set, 42);
 });
 
 Deno.test("value_node.ts prints the value of the cluster", async () => {
   await using ada = await valued("ada", null);
   await ada.shared.set("seen");
-  await using reader = start("value_node.ts", [...ada.node.addresses]);
+  await using reader = start("events/value_node.ts", [...ada.node.addresses]);
   assertEquals((await reader.line(/^value: (.*)$/))[1], "'seen'");
 });
 
@@ -81,17 +84,17 @@ const WITH_DATA = ["--allow-net=127.0.0.1", "--allow-read", "--allow-write"];
 Deno.test("value_node.ts keeps the value in --data while every node is down", async () => {
   const folder = await Deno.makeTempDir();
   try {
-    await using first = start("value_node.ts", ["--data", folder], {
+    await using first = start("events/value_node.ts", ["--data", folder], {
       permissions: WITH_DATA,
     });
     const [, port = ""] = await first.line(/cluster port (\d+)/);
-    await using writer = start("value_node.ts", [port, "w"]);
+    await using writer = start("events/value_node.ts", [port, "w"]);
     const [, value = ""] = await first.line(/^value: (\d+)/);
     for (const process of [writer, first]) {
       process.kill("SIGTERM");
       await process.status;
     }
-    await using again = start("value_node.ts", ["--data", folder], {
+    await using again = start("events/value_node.ts", ["--data", folder], {
       permissions: WITH_DATA,
     });
     const [, kept = ""] = await again.line(/^value: (\d+)/);

@@ -3,8 +3,8 @@ import { createNode } from "@devts/devts";
 import { memory } from "@devts/devts/transport/memory";
 import { start } from "./_process.ts";
 import { isMember, silent } from "./_support.ts";
-import { value } from "../value_node.ts";
-import { replaceFile, valueWriter } from "../value_writer.ts";
+import { value } from "../events/value_node.ts";
+import { replaceFile, valueWriter } from "../events/value_writer.ts";
 
 async function temporary(): Promise<
   AsyncDisposable & { readonly folder: string }
@@ -83,7 +83,7 @@ for (
     await using node = createNode({ cluster: "example", logger: silent });
     const shared = node.use("value", value());
     const address = await node.listen("tcp://127.0.0.1:0");
-    await using writer = start("value_writer.ts", [
+    await using writer = start("events/value_writer.ts", [
       address,
       "--id",
       "writer",

@@ -5,7 +5,7 @@ import { memory } from "@devts/devts/transport/memory";
 import type { Transport } from "@devts/devts/transport";
 import { type Process, start } from "./_process.ts";
 import { meet, silent } from "./_support.ts";
-import { type Store, store, webApp, type WebEvents } from "../web.ts";
+import { type Store, store, webApp, type WebEvents } from "../events/web.ts";
 
 interface Web extends AsyncDisposable {
   readonly node: Node<WebEvents>;
@@ -111,13 +111,13 @@ Deno.test("Store returns only texts", async () => {
 });
 
 Deno.test("web.ts serves on the host port, and reports if it is in use", async () => {
-  await using first = start("web.ts", []);
+  await using first = start("events/web.ts", []);
   const [, port = ""] = await first.line(/host port (\d+)/);
   const response = await fetch(`http://127.0.0.1:${port}/store`);
   assertEquals(await response.json(), {});
 
   const [, cluster = ""] = await first.line(/cluster port (\d+)/);
-  await using second = start("web.ts", [cluster, port]);
+  await using second = start("events/web.ts", [cluster, port]);
   assertEquals((await second.status).code, 1);
   const message =
     `error: Cannot serve on host port ${port}: it is in use; choose another`;
@@ -134,7 +134,7 @@ async function webProcess(
     "--allow-read",
     "--allow-write",
   ];
-  const process = start("web.ts", args, { permissions });
+  const process = start("events/web.ts", args, { permissions });
   const [, clusterPort = ""] = await process.line(/cluster port (\d+)/);
   const [, port = ""] = await process.line(/host port (\d+)/);
   return { process, clusterPort, url: `http://127.0.0.1:${port}` };

@@ -2,7 +2,12 @@ import { assertEquals } from "@std/assert";
 import { createNode } from "@devts/devts";
 import { memoryStorage } from "@devts/devts/storage";
 import { testClock } from "@devts/devts/testing";
-import { imports, onboarding, type Shop, useOrders } from "../workflows.ts";
+import {
+  imports,
+  onboarding,
+  type Shop,
+  useOrders,
+} from "../apps/workflows.ts";
 
 const HOUR = 3_600_000;
 

@@ -54,7 +54,7 @@ class Customer {
 
 Deno.test("shop.ts keeps all carts and sessions while its servers are killed, stopped and restarted", async (test) => {
   await using database = POSTGRES_BIN ? await Postgres.start() : null;
-  await using servers = new Servers("shop.ts", {
+  await using servers = new Servers("apps/shop.ts", {
     DATABASE_URL: database?.url ?? "",
     DASHBOARD_PASSWORD: PASSWORD,
   });
@@ -132,7 +132,7 @@ Deno.test("shop.ts keeps all carts and sessions while its servers are killed, st
     async fn() {
       const { stdout, stderr } = await new Deno.Command("python3", {
         args: [
-          `${import.meta.dirname}/../../examples/client.py`,
+          `${import.meta.dirname}/../../examples/apps/client.py`,
           servers.url(2, ""),
         ],
         env: { no_proxy: "127.0.0.1" },

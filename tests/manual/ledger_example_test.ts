@@ -10,7 +10,7 @@ for (const hasSql of [false, true]) {
     ignore: hasSql && POSTGRES_BIN === undefined,
   }, async () => {
     await using database = hasSql ? await Postgres.start() : null;
-    await using servers = new Servers("ledger_server.ts", {
+    await using servers = new Servers("apps/ledger_server.ts", {
       DATABASE_URL: database?.url ?? "",
     });
     await servers.ready();

@@ -1,5 +1,6 @@
 /** The examples and pages of released versions work with this one, as programs of users do. */
 import { assert, assertEquals } from "@std/assert";
+import { EXAMPLES, FOLDERS } from "../../examples/tests/_examples.ts";
 import { IS_GATE, leftOut } from "../../tools/runner/_depth.ts";
 import { isInGate } from "../../tools/runner/gate.ts";
 import { APART } from "../../tools/runner/tiers.ts";
@@ -53,6 +54,8 @@ const CONFIG = "examples/deno.json";
 const SKIPPED = /^(?:_.*|demo|inspect_workflows)_test\.ts$/;
 /** Time limit of each test of a release, in ms. Early releases set none, so a hang would not name its test. */
 const LIMIT = 300_000;
+/** Matches the folder in the path of an example. */
+const FOLDER = new RegExp(`\\b(?:${FOLDERS.join("|")})/(?=\\w+\\.ts)`, "g");
 /** Matches a program on a page. */
 const PROGRAM = /^```ts\n.*?^```/gms;
 
@@ -173,19 +176,21 @@ async function changedTests(root: URL): Promise<string[]> {
     const name = test.replace("tests/", "");
     if (SKIPPED.test(name)) continue;
     const program = name.replace("_test.ts", ".ts");
+    const ours = EXAMPLES.find((path) => path.endsWith(`/${program}`));
     const isSame =
       await example(root, test) === await example(ROOT, `tests/${name}`) &&
-      await example(root, program) === await example(ROOT, program);
+      await example(root, program) === await example(ROOT, ours ?? program);
     if (!isSame) tests.push(`examples/${test}`);
   }
   return tests;
 }
 
-/** Reads a file of `examples/` without the folders of its imports, as releases up to 0.5.0 have their tests beside the programs. */
+/** Reads a file of `examples/` without the folders in its paths, as those differ between releases. */
 async function example(root: URL, file: string): Promise<string> {
   const url = new URL(`examples/${file}`, root);
   const source = await Deno.readTextFile(url).catch(() => "");
   return source.replaceAll(/from "(?:\.\.?\/)+/g, 'from "')
+    .replaceAll(FOLDER, "")
     .replaceAll('"lib/process.ts"', '"_process.ts"');
 }
 

@@ -1,5 +1,6 @@
 /** Checks the links of all pages, and that the reference is complete. */
 import { assert, assertEquals } from "@std/assert";
+import { EXAMPLES } from "../../examples/tests/_examples.ts";
 import { z } from "zod";
 import { filesUnder, readMember, ROOT } from "../members.ts";
 
@@ -244,7 +245,7 @@ Deno.test("each method that applications call has an example", async () => {
 
 Deno.test("each example names the packages that it imports in its first lines", async () => {
   const missing: string[] = [];
-  for await (const { name } of Deno.readDir(new URL("examples/", ROOT))) {
+  for (const name of EXAMPLES) {
     if (!name.endsWith(".ts")) continue;
     const file = new URL(`examples/${name}`, ROOT);
     const [head = ""] = (await Deno.readTextFile(file)).split(" * @module");

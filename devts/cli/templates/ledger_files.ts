@@ -1,6 +1,6 @@
 /** The files that the template `ledger` shares with the examples. A test compares them. */
 
-/** The definitions and their `mount`, by their paths in a project and in `examples/`. */
+/** The definitions and their `mount`, by their paths in a project and in `examples/apps/`. */
 export const LEDGER_FILES: Readonly<Record<string, string>> = {
   "ledger.ts": `/**
  * A ledger: accounts with a history, transfers, events, and totals in SQL. Each booking takes
