@@ -84,24 +84,4 @@ export type {
 } from "./limits.ts";
 export type { Stream } from "./streams/stream.ts";
 export type * from "./types.ts";
-
-export {
-  /** @deprecated Internal to devts; applications do not need it. */
-  type OptionNames,
-  /** @deprecated Internal to devts; applications do not need it. */
-  optionsError,
-  /** @deprecated Internal to devts; applications do not need it. */
-  warnOfOptions,
-  /** @deprecated Internal to devts; applications do not need it. */
-  warnOfUnknown,
-  /** @deprecated Internal to devts; applications do not need it. */
-  warnWithLine,
-} from "./behaviours/option_names.ts";
-export {
-  /** @deprecated Internal to devts; applications do not need it. */
-  describeThrown,
-} from "./errors.ts";
-export {
-  /** @deprecated Internal to devts; applications do not need it. */
-  loggerOf,
-} from "./node.ts";
+export * from "./deprecated.ts";

@@ -4,11 +4,14 @@
  *
  * @module
  */
+import * as memory from "./memory.ts";
+import type { Registers } from "./registers.ts";
+
 export { coordination } from "./coordination.ts";
 export type { CoordinationCounters } from "./counters.ts";
 export * from "./errors.ts";
 export type { Lease, Lock } from "./locks.ts";
-export * from "./memory.ts";
+export { memoryRegisters } from "./memory.ts";
 export type {
   ChangeResult,
   OwnRegisters,
@@ -18,3 +21,7 @@ export type {
   RegistersFactory,
 } from "./registers.ts";
 export type * from "./types.ts";
+
+/** @deprecated Internal to devts; applications do not need it. */
+export const areInMemory: (registers: Registers) => boolean =
+  memory.areInMemory;

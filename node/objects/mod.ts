@@ -26,28 +26,4 @@ export { objects } from "./objects.ts";
 export type * from "./api/sendable.ts";
 export type * from "./api/types.ts";
 export type { WatchHandler } from "./client/watches.ts";
-
-export {
-  /** @deprecated Internal to devts; applications do not need it. */
-  carriesBytes,
-} from "../wire/carried_bytes.ts";
-export {
-  /** @deprecated Internal to devts; applications do not need it. */
-  type NameOf,
-} from "./api/counters.ts";
-export {
-  /** @deprecated Internal to devts; applications do not need it. */
-  isKey,
-} from "./owner/store/key_store.ts";
-export {
-  /** @deprecated Internal to devts; applications do not need it. */
-  checkObjectsOptions,
-  /** @deprecated Internal to devts; applications do not need it. */
-  OBJECTS_OPTIONS,
-} from "./api/options.ts";
-export {
-  /** @deprecated Internal to devts; applications do not need it. */
-  secretObjects,
-  /** @deprecated Internal to devts; applications do not need it. */
-  singleObject,
-} from "./objects.ts";
+export * from "./deprecated.ts";
