@@ -39,6 +39,8 @@ export function checkData(value: unknown, judge: Judge): void {
  * Finds the first part of a value that a codec cannot encode: it is not plain data,
  * exceeds a limit of the decoders, or is refused by `judge`.
  *
+ * Use it in place of {@linkcode checkData} if your codec converts such values, or throws its own error.
+ *
  * @returns The path and the reason, or `null`.
  */
 export function findFault(value: unknown, judge: Judge): string | null {

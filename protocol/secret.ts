@@ -56,7 +56,7 @@ export function parseSecret(secret: Secret): Uint8Array {
   );
 }
 
-/** Returns the command that prints a new secret with this runtime, for messages. */
+/** Returns the command that prints a new secret with this runtime. Use it in your own error about a missing secret. */
 export function secretCommand(): string {
   if ("Deno" in globalThis) return "deno run jsr:@devts/devts/cli secret";
   if ("Bun" in globalThis) return "bun --bun x @devts/devts secret";

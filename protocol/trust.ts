@@ -45,7 +45,11 @@ export type Verdict =
   | { readonly rights: Rights | null }
   | { readonly fault: string };
 
-/** The keys and authorities that a node trusts. Nodes can be revoked while it runs. */
+/**
+ * Holds the keys and authorities that a node trusts. Nodes can be revoked while it runs.
+ *
+ * Create one only if you call `trusted()` yourself, as its option `belief`. `createNode` creates one from `trust`.
+ */
 export class Belief {
   readonly #rights = new Map<string, Rights | null>();
   readonly #authorities: readonly Uint8Array[];

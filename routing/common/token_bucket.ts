@@ -1,5 +1,7 @@
 /**
- * A rate limit: allows a burst of actions at once, and a fixed number per second in the long run.
+ * Limits a rate: allows a burst of actions at once, and a fixed number per second in the long run.
+ *
+ * Use it in your own router or plugin. It counts in one process; `@devts/devts/rate-limit` counts across a cluster.
  *
  * @example Two at once, then one per second
  * ```ts
