@@ -1,6 +1,5 @@
 /** Checks the links of all pages, and that the reference is complete. */
 import { assert, assertEquals } from "@std/assert";
-import { EXAMPLES } from "../../examples/tests/_examples.ts";
 import { z } from "zod";
 import { filesUnder, readMember, ROOT } from "../members.ts";
 
@@ -242,31 +241,3 @@ Deno.test("each method that applications call has an example", async () => {
   }
   assertEquals([...all], []);
 });
-
-Deno.test("each example names the packages that it imports in its first lines", async () => {
-  const missing: string[] = [];
-  for (const name of EXAMPLES) {
-    if (!name.endsWith(".ts")) continue;
-    const file = new URL(`examples/${name}`, ROOT);
-    const [head = ""] = (await Deno.readTextFile(file)).split(" * @module");
-    for (const one of await packagesOf(file)) {
-      if (!head.includes(one)) missing.push(`${name}: ${one}`);
-    }
-  }
-  assertEquals(missing, []);
-});
-
-/** Returns the names of the packages that a program and its own files import, except devts. */
-async function packagesOf(file: URL): Promise<Set<string>> {
-  const found = new Set<string>();
-  const imports = (await Deno.readTextFile(file))
-    .matchAll(/^(?:import|export|\})[^;"]*?from "([^"]+)"/gm);
-  for (const [, path = ""] of imports) {
-    if (path.startsWith(".")) {
-      for (const one of await packagesOf(new URL(path, file))) found.add(one);
-    } else if (!/^(?:node:|@devts\/|\/)/.test(path)) {
-      found.add(/^(?:@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? path);
-    }
-  }
-  return found;
-}

@@ -44,7 +44,7 @@ function runner(DEPTH: string, ...args: string[]): Promise<Result> {
 /** Runs a group of two files. Each has three planted faults, the last of which is a step that quotes `code`. */
 async function plant(depth: string, code = "true"): Promise<Result> {
   const test = `
-    import { mutantTest } from "${ROOT}node/coordination/tests/_mutant.ts";
+    import { mutantTest } from "${ROOT}tests/harness/_mutant.ts";
     const folder = import.meta.resolve("./");
     const fault = (name, code) =>
       mutantTest(name, { folder, file: "rule.ts", code, fault: "false" }, ["rule.ts"], ({ holds }) => {

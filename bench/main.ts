@@ -20,23 +20,28 @@
 
 import { createSecret, encodeSecret } from "@devts/protocol/secret";
 import { parseArgs } from "@std/cli/parse-args";
-import { unpackReleased } from "../../tests/harness/released.ts";
-import { ROOT } from "../../tools/members.ts";
-import { compare, comparisonTable } from "./against.ts";
-import { chart } from "./chart.ts";
+import { unpackReleased } from "../tests/harness/released.ts";
+import { ROOT } from "../tools/members.ts";
+import { compare, comparisonTable } from "./events/against.ts";
+import { chart } from "./events/chart.ts";
 import {
   devts,
   devtsIn,
   devtsOn,
   devtsOver,
   devtsReusing,
-} from "./devts_peer.ts";
-import { measure, type Work } from "./measure.ts";
-import type { Peer } from "./peer.ts";
-import { raw, rawOver } from "./raw_peer.ts";
-import { markdown, type Missing, type Report, type Table } from "./report.ts";
-import { platform, type Versions } from "../report/versions.ts";
-import { WORKS } from "./works.ts";
+} from "./events/devts_peer.ts";
+import { measure, type Work } from "./events/measure.ts";
+import type { Peer } from "./events/peer.ts";
+import { raw, rawOver } from "./events/raw_peer.ts";
+import {
+  markdown,
+  type Missing,
+  type Report,
+  type Table,
+} from "./events/report.ts";
+import { platform, type Versions } from "./report/versions.ts";
+import { WORKS } from "./events/works.ts";
 
 const USAGE = `Usage: deno task bench [TEXT] [OPTION]
 
@@ -147,7 +152,7 @@ async function compareWith(
 
 /** The import is dynamic, because it installs the packages of the other systems. */
 async function allSystems(): Promise<Systems> {
-  const { peers } = await import("../peers/mod.ts");
+  const { peers } = await import("./peers/mod.ts");
   const others = await peers();
   return {
     peers: [raw, devts, devtsReusing, ...others.peers],
