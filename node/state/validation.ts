@@ -8,6 +8,7 @@ import type {
   WriteOptions,
 } from "./types.ts";
 import { checkTime, quoted } from "../common/options.ts";
+import { maxUtf8Length } from "../wire/bytes.ts";
 
 /** Default time that a write waits for replicas, in ms. */
 export const DEFAULT_TIMEOUT = 10_000;
@@ -104,8 +105,7 @@ export function checkKey(key: unknown): void {
   if (typeof key !== "string") {
     throw new TypeError(`a key is a string, not ${typeof key}`);
   }
-  // A code unit takes at most three bytes.
-  if (key.length * 3 > MAX_KEY && utf8Length(key) > MAX_KEY) {
+  if (maxUtf8Length(key) > MAX_KEY && utf8Length(key) > MAX_KEY) {
     throw new RangeError(`its key takes more than ${MAX_KEY} bytes`);
   }
   if (!key.isWellFormed()) {

@@ -102,7 +102,7 @@ export class Writer {
    * @throws {RangeError} If it is longer.
    */
   shortText(value: string): void {
-    this.room(1 + 3 * value.length);
+    this.room(1 + maxUtf8Length(value));
     const start = this.at + 1;
     const length = putText(this.bytes, start, value) - start;
     if (length > 0xff) {
@@ -114,7 +114,7 @@ export class Writer {
 
   /** Writes a text of at most 65,535 bytes after its length. */
   text(value: string): void {
-    this.room(2 + 3 * value.length);
+    this.room(2 + maxUtf8Length(value));
     const start = this.at + 2;
     const end = putText(this.bytes, start, value);
     this.u16(end - start);
@@ -336,6 +336,11 @@ export class ValueCodec {
     if (views === counter.views) return value;
     return this.#codec.decode(source.slice(start, end));
   }
+}
+
+/** Returns an upper bound of the length of a string in UTF-8, in bytes: a code unit takes at most three. */
+export function maxUtf8Length(text: string): number {
+  return 3 * text.length;
 }
 
 /** Returns the error for malformed bytes. */

@@ -12,7 +12,7 @@
  */
 import type { Codec } from "@devts/protocol";
 import type { OutboxReader } from "../../database/outbox.ts";
-import { Writer } from "../../wire/bytes.ts";
+import { maxUtf8Length, Writer } from "../../wire/bytes.ts";
 import type { KeyStore } from "../owner/store/key_store.ts";
 import { MovedError } from "../replication/quorum.ts";
 import { RESERVED } from "../built_in/reserved_rows.ts";
@@ -68,7 +68,7 @@ export class PendingCut implements Disposable {
       const rows = new Map<string, Uint8Array>();
       for (const [n, key, item] of page) {
         const bytes = this.#codec.encode(item);
-        const writer = new Writer(2 + 3 * key.length + bytes.length);
+        const writer = new Writer(2 + maxUtf8Length(key) + bytes.length);
         writer.text(key);
         writer.append(bytes);
         rows.set(PENDING + (this.#last = n), writer.view());

@@ -16,7 +16,7 @@ import { JournaledTable } from "../../storage/journal.ts";
 import { MemoryTable } from "../../storage/memory.ts";
 import type { RandomAccessTable } from "../../storage/random_reads.ts";
 import type { StoredRow } from "../../storage/types.ts";
-import { Reader, Writer } from "../../wire/bytes.ts";
+import { maxUtf8Length, Reader, Writer } from "../../wire/bytes.ts";
 import { observer } from "../invariants/observer.ts";
 import {
   compareVersions,
@@ -334,7 +334,7 @@ export class DiskReplica implements ComparableReplica {
       const some: StoredRow[] = [];
       let size = 0;
       for (const row of page) {
-        size += 3 * row.key.length + 32;
+        size += maxUtf8Length(row.key) + 32;
         if (size > piece) break;
         some.push(row);
       }
@@ -419,7 +419,7 @@ export class DiskReplica implements ComparableReplica {
       );
       for (const { key } of page.slice(0, ALARM_PAGE)) {
         const alarm = alarmOf(key);
-        size += 3 * key.length;
+        size += maxUtf8Length(key);
         if (alarm[1] > until || size > piece) break;
         alarms.push(alarm);
       }

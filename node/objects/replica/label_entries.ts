@@ -5,6 +5,7 @@
 import { keyScanOf } from "../../storage/key_scans.ts";
 import type { RandomAccessTable } from "../../storage/random_reads.ts";
 import { compareText } from "../../storage/sorted_rows.ts";
+import { maxUtf8Length } from "../../wire/bytes.ts";
 import { LABELS } from "../built_in/reserved_rows.ts";
 import type { LabelQuery } from "../labels/label_index.ts";
 import { MAX_NAMES } from "../labels/marks.ts";
@@ -61,7 +62,7 @@ export async function readMatches(
 ): Promise<HostPage> {
   const size = Math.min(query.size, MAX_STEP);
   const hits = await readHits(table, query.probes);
-  room -= 3 * JSON.stringify(hits).length;
+  room -= maxUtf8Length(JSON.stringify(hits));
   const ranges = await Promise.all(
     query.terms.map((term) =>
       readRange(table, prefixOf(term), query.after, size)

@@ -4,6 +4,7 @@
  */
 import type { Clock } from "@devts/routing";
 import { pause } from "@devts/routing/clock";
+import { maxUtf8Length } from "../../wire/bytes.ts";
 import { observer } from "../invariants/observer.ts";
 import { compareVersions, type Version } from "../wire/object_versions.ts";
 import {
@@ -419,5 +420,5 @@ export function sizeOf(rows: readonly Row[]): number {
 
 /** Length of a row in a message at most, in bytes. */
 function rowSize(name: string, value: Uint8Array | null): number {
-  return 6 + 3 * name.length + (value?.length ?? 0);
+  return 6 + maxUtf8Length(name) + (value?.length ?? 0);
 }

@@ -5,6 +5,7 @@
  */
 import type { Clock } from "@devts/routing";
 import { majorityHas, majorityValue } from "../../common/majority.ts";
+import { maxUtf8Length } from "../../wire/bytes.ts";
 import { observer } from "../invariants/observer.ts";
 import type { ChangeQueue } from "./change_queue.ts";
 import {
@@ -213,7 +214,7 @@ export class Quorum {
 
   /** Returns a change as all hosts get it. `length` is that of its rows, in bytes. */
   prepare(change: Change, length: number): SentChange {
-    const size = length + 3 * change.key.length + CHANGE_SIZE;
+    const size = length + maxUtf8Length(change.key) + CHANGE_SIZE;
     return { ...change, size, term: this.term };
   }
 

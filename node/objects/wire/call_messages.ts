@@ -13,7 +13,7 @@
  * ```
  */
 import type { CallId } from "../owner/results/results.ts";
-import { MAX_NUMBER, Reader, Writer } from "../../wire/bytes.ts";
+import { MAX_NUMBER, maxUtf8Length, Reader, Writer } from "../../wire/bytes.ts";
 import {
   type Encoded,
   encodedIn,
@@ -142,7 +142,8 @@ export function readCaller(reader: Reader): string {
 
 /** Returns the maximum length of a call in a message, in bytes. */
 export function maxCallSize({ key, method, id, args }: SentCall): number {
-  return CALL_SIZE + 3 * (key.length + method.length) + lengthOf(args) +
+  return CALL_SIZE + maxUtf8Length(key) + maxUtf8Length(method) +
+    lengthOf(args) +
     MAX_NUMBER * id.received.length;
 }
 

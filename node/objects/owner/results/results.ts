@@ -8,7 +8,7 @@
  * row  timeout u48 · number u48 · caller · result, unless the call still runs
  * ```
  */
-import { Reader, SharedBuffer } from "../../../wire/bytes.ts";
+import { maxUtf8Length, Reader, SharedBuffer } from "../../../wire/bytes.ts";
 import {
   appendEncoded,
   type Encoded,
@@ -95,7 +95,7 @@ function encodeRow(
   result: Encoded | null,
 ): Omit<StoredResult, "position"> {
   const length = result ? lengthOf(result) : 0;
-  const writer = encoded.writer(HEADER + 3 * caller.length + length);
+  const writer = encoded.writer(HEADER + maxUtf8Length(caller) + length);
   const from = writer.at;
   writer.u48(Math.ceil(timeout));
   writer.u48(number);

@@ -6,6 +6,7 @@ import {
 } from "../../../behaviours/option_names.ts";
 import { isThenable } from "../../../common/callbacks.ts";
 import { freeze } from "../../../common/freeze.ts";
+import { maxUtf8Length } from "../../../wire/bytes.ts";
 import { decodeExact, encodeExact } from "../../../wire/exact_data.ts";
 import { SortedKeys } from "../../../common/sorted_keys.ts";
 import { warnOnce } from "../../../common/warnings.ts";
@@ -383,7 +384,7 @@ export class KeyStore implements Store {
       ? toStored(this.#context, name, this.#object, format, value)
       : withVersion(codec, 0, value);
     const bytes = encodeExact(codec, stored, logger);
-    if (bytes.length + 3 * name.length > maxRow) {
+    if (bytes.length + maxUtf8Length(name) > maxRow) {
       throw new RangeError(
         `Cannot store "${name}" of ${this.#object.title}: the row takes ${bytes.length} bytes, and the limit is ${maxRow}; split it into several rows, or raise limits.maxMessage of all nodes`,
       );
