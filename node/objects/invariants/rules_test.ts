@@ -45,8 +45,8 @@ const FAULTS: Readonly<Record<string, Fault>> = {
   },
   "a replica that applies a late change": {
     file: "disk_replica.ts",
-    code: "if (isNew && !isBehind) this.#apply",
-    fault: "if (!isBehind) this.#apply",
+    code: `if (fit === "next") this.#apply`,
+    fault: `if (fit !== "behind") this.#apply`,
     error: '"versions rise" is violated: a replica',
     seed: 14,
   },

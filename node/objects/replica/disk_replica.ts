@@ -1,10 +1,25 @@
 /**
- * The replicas on this host: the data of keys, also of those that other nodes own.
+ * Stores the replicas of this host, so that a failover loses no committed change. For each partition, it is an acceptor
+ * as in Paxos, with leases. `../replication/quorum.ts` is the owner's side.
  *
- * For each partition, the host promises an epoch, and refuses the writes of earlier owners. Promises
- * and data are on the disk before it answers. With each agreement to a write or a question of the
- * owner, it also grants a lease: for that time it agrees to no other owner, so that this one may
- * answer reads alone.
+ * The epoch of an owner passes through these states:
+ *
+ * ```text
+ *               seal or write               seal or write of a later epoch
+ *   unsealed ─────────────────► promised ──────────────────────────────────► superseded
+ * ```
+ *
+ * Only a promised epoch may read or get a lease.
+ *
+ * A change of a promised epoch is old, next or behind: see {@linkcode Fit}. Only a next one is applied, once all its
+ * pieces have arrived. It takes effect in memory at once, and its rows join the next commit to the disk. If that commit
+ * fails, the cached heads are dropped, and each promise is stored again with its next use.
+ *
+ * - **Promises never fall**, even at a restart. So `seal` and `write` agree only once their rows are on the disk.
+ * - **The version of a key only rises**, until `forget` or `drop` deletes the key.
+ * - **A read with an epoch waits for the last commit**, as rows that are not on the disk may be lost.
+ * - **A seal waits for the leases of earlier owners**, unless the last one has stopped. `confirm` and `write` grant a
+ *   lease, during which the owner may answer reads alone. Leases are not stored, so a start counts as one.
  */
 import type { Clock } from "@devts/routing";
 import { pause } from "@devts/routing/clock";
@@ -88,16 +103,30 @@ const NO_BYTES = new Uint8Array(0);
 /** Epoch that no owner has. With it, the number of a disk stands for data that no other host has. */
 const NO_EPOCH = 2 ** 47;
 
+/** The state of an owner's epoch. All but `"promised"` are also the answer that refuses it. */
+type EpochState = "unsealed" | "promised" | Superseded;
+type Superseded = { readonly above: number };
+
+/** How a change relates to the version of its key on this host. */
+type Fit =
+  /** The host has this version or a later one, and agrees without applying it. */
+  | "old"
+  /** Its rows complete the host's version, or replace all data. */
+  | "next"
+  /** The host lacks an earlier change. */
+  | "behind";
+
 /** The promise for a partition, and the leases. */
 interface Promised {
   epoch: number;
-  /** The epoch on the disk. */
+  /** The epoch that is on the disk or on its way there; 0 after a failed commit. */
   stored: number;
-  /** End of the lease of the present owner, and of the longest one of earlier owners. */
-  granted: number;
-  older: number;
+  /** End of the lease of the promised epoch, in ms. */
+  leaseEnd: number;
+  /** End of the last lease of earlier epochs, in ms. */
+  earlierLeaseEnd: number;
   /** The highest number of a table that an owner has named. */
-  named: number;
+  newestTable: number;
   /** The version of the last comparison of all replicas. */
   compared: Version;
   /** Number of changes; 0 if no key is on the disk. */
@@ -148,12 +177,15 @@ export class DiskReplica implements ComparableReplica {
   readonly #results: ResultKeys;
   /** Keys whose rows are being replaced. */
   readonly #replacing = new Map<string, Promise<unknown>>();
+  /** The rows of the next commit. */
   #waiting: StoredRow[] = [];
-  /** Resolves to true once the rows that wait are stored. */
-  #storing: Promise<boolean> | null = null;
+  /** The result of the next commit; `null` while no rows wait. */
+  #nextCommit: Promise<boolean> | null = null;
+  /** The result of the latest commit, which may be the next one: `true` once it is on the disk. */
   #lastStored: Promise<boolean> = Promise.resolve(true);
   /** Number of failed commits. */
   #failures = 0;
+  /** `true` from a failed commit until one succeeds. Only the first failure is reported. */
   #isFailing = false;
   /** Number of answers that could not be read, and when the next one is reported. */
   #unread = 0;
@@ -276,7 +308,7 @@ export class DiskReplica implements ComparableReplica {
     if (!await this.#store(rows)) return null;
     observer?.promised(this, term);
     const { clock, signal, lease } = this.#context;
-    const until = Math.max(promised.older, this.#started + lease);
+    const until = Math.max(promised.earlierLeaseEnd, this.#started + lease);
     const left = until - clock.now();
     if (left > 0 && !isFree) await pause(clock, left, signal);
     return this.#refusal(term, promised) ?? OK;
@@ -358,8 +390,8 @@ export class DiskReplica implements ComparableReplica {
   }
 
   async compared(term: Term): Promise<Answer<Version>> {
-    const refusal = await this.#readRefusal(term);
-    if (refusal !== undefined) return refusal;
+    const access = await this.#readAccess(term);
+    if (access !== "promised") return access;
     return { ok: this.#promised(term.partition).compared };
   }
 
@@ -446,7 +478,7 @@ export class DiskReplica implements ComparableReplica {
   #accept(
     change: SentChange,
   ): Answer<true> | "accepted" | Promise<Answer<true>> {
-    const { term, key, from, head, piece, isLast } = change;
+    const { term, key, from, piece, isLast } = change;
     const id = idOf(term.partition, key);
     const known = this.#heads.get(id);
     const isWhole = piece === 0 && isLast && from !== null;
@@ -458,11 +490,10 @@ export class DiskReplica implements ComparableReplica {
     const refusal = this.#refusal(term, promised);
     if (refusal) return refusal;
     const rows = this.#promise(term, promised);
-    const isNew = compareVersions(known.version, head.version) < 0;
-    const isBehind = isNew && !completes(from, known, term);
-    if (isNew && !isBehind) this.#apply(id, change, known, change.rows, rows);
+    const fit = fitOf(change, known);
+    if (fit === "next") this.#apply(id, change, known, change.rows, rows);
     this.#store(rows);
-    return isBehind ? "behind" : "accepted";
+    return fit === "behind" ? "behind" : "accepted";
   }
 
   /** Applies a change after the rows were read that it needs. */
@@ -481,24 +512,23 @@ export class DiskReplica implements ComparableReplica {
     const late = this.#refusal(term, promised);
     if (late) return late;
     const rows = this.#promise(term, promised);
+    const fit = fitOf(change, head);
+    const all = fit === "next" ? this.#staged.add(id, change) : fit;
+    if (all === "behind") {
+      await this.#store(rows);
+      return "behind";
+    }
     let isStored: boolean;
-    if (compareVersions(head.version, change.head.version) >= 0) {
+    if (all === "old") {
       isStored = await this.#store(rows);
+    } else if (all === null) {
+      // Further pieces follow.
+      isStored = rows.length === 0 || await this.#store(rows);
+    } else if (from === null && head !== NO_HEAD) {
+      isStored = await this.#replace(id, change, head, all, rows);
     } else {
-      const isNext = from === null || completes(from, head, term);
-      const all = isNext ? this.#staged.add(id, change) : "behind";
-      if (all === "behind") {
-        await this.#store(rows);
-        return "behind";
-      }
-      if (all === null) {
-        isStored = rows.length === 0 || await this.#store(rows);
-      } else if (from === null && head !== NO_HEAD) {
-        isStored = await this.#replace(id, change, head, all, rows);
-      } else {
-        this.#apply(id, change, head, all, rows);
-        isStored = await this.#store(rows);
-      }
+      this.#apply(id, change, head, all, rows);
+      isStored = await this.#store(rows);
     }
     return isStored ? this.#agree(term, promised) : null;
   }
@@ -535,7 +565,7 @@ export class DiskReplica implements ComparableReplica {
    */
   async drop(partition: number, table: number): Promise<void> {
     const promised = this.#promised(partition);
-    const isBack = (): boolean => promised.named > table;
+    const isBack = (): boolean => promised.newestTable > table;
     // Until all is deleted, no other host has the same keys.
     const key = comparisonKey(partition);
     promised.compared = [NO_EPOCH, this.uid];
@@ -665,9 +695,9 @@ export class DiskReplica implements ComparableReplica {
       promised = {
         epoch: 0,
         stored: 0,
-        granted: 0,
-        older: 0,
-        named: 0,
+        leaseEnd: 0,
+        earlierLeaseEnd: 0,
+        newestTable: 0,
         compared: NO_VERSION,
         changes: 0,
         hasAlarms: false,
@@ -677,11 +707,15 @@ export class DiskReplica implements ComparableReplica {
     return promised;
   }
 
-  #refusal(
-    { epoch, table }: Term,
-    promised: Promised,
-  ): { readonly above: number } | null {
-    if (table > promised.named) promised.named = table;
+  #stateOf(term: Term, promised: Promised): EpochState {
+    const refusal = this.#refusal(term, promised);
+    if (refusal) return refusal;
+    return promised.epoch < term.epoch ? "unsealed" : "promised";
+  }
+
+  /** Returns the refusal of a superseded epoch. Also notes the owner's table, which may stop a `drop`. */
+  #refusal({ epoch, table }: Term, promised: Promised): Superseded | null {
+    if (table > promised.newestTable) promised.newestTable = table;
     return epoch < promised.epoch ? { above: promised.epoch } : null;
   }
 
@@ -691,8 +725,8 @@ export class DiskReplica implements ComparableReplica {
     read: () => Promise<Answer<T>>,
     key?: string,
   ): Promise<Answer<T>> {
-    const refusal = await this.#readRefusal(term);
-    if (refusal !== undefined) return refusal;
+    const access = await this.#readAccess(term);
+    if (access !== "promised") return access;
     if (key !== undefined) this.#damaged.delete(key);
     return await read().catch((error) => {
       // Only a wrong checksum is known to last.
@@ -713,18 +747,10 @@ export class DiskReplica implements ComparableReplica {
     return null;
   }
 
-  /**
-   * Returns why a question about the data is refused; `undefined` if it is not. Rows that are not on
-   * the disk yet may be lost, so nobody may see them.
-   */
-  async #readRefusal(
-    term: Term,
-  ): Promise<{ readonly above: number } | "unsealed" | null | undefined> {
+  /** Waits for the last commit, and returns the state of an owner's epoch; `null` if the commit has failed. */
+  async #readAccess(term: Term): Promise<EpochState | null> {
     if (!await this.#lastStored) return null;
-    const promised = this.#promised(term.partition);
-    const refusal = this.#refusal(term, promised);
-    if (refusal) return refusal;
-    return promised.epoch === term.epoch ? undefined : "unsealed";
+    return this.#stateOf(term, this.#promised(term.partition));
   }
 
   /** Grants a lease, unless there is a later owner. */
@@ -733,11 +759,10 @@ export class DiskReplica implements ComparableReplica {
     promised: Promised,
     now = this.#context.clock.now(),
   ): Answer<true> {
-    const refusal = this.#refusal(term, promised);
-    if (refusal) return refusal;
-    if (promised.epoch < term.epoch) return "unsealed";
+    const state = this.#stateOf(term, promised);
+    if (state !== "promised") return state;
     observer?.agreed(this, term);
-    promised.granted = now + this.#context.lease;
+    promised.leaseEnd = now + this.#context.lease;
     return OK;
   }
 
@@ -745,8 +770,9 @@ export class DiskReplica implements ComparableReplica {
   #promise({ partition, epoch }: Term, promised: Promised): StoredRow[] {
     if (epoch > promised.epoch) {
       promised.epoch = epoch;
-      promised.older = Math.max(promised.older, promised.granted);
-      promised.granted = 0;
+      const { leaseEnd, earlierLeaseEnd } = promised;
+      promised.earlierLeaseEnd = Math.max(earlierLeaseEnd, leaseEnd);
+      promised.leaseEnd = 0;
       this.#context.onPromise(partition, epoch);
     }
     if (epoch <= promised.stored) return [];
@@ -867,8 +893,8 @@ export class DiskReplica implements ComparableReplica {
   #store(rows: readonly StoredRow[]): Promise<boolean> {
     if (rows.length === 0) return this.#lastStored;
     for (const row of rows) this.#waiting.push(row);
-    this.#storing ??= this.#commit();
-    return this.#lastStored = this.#storing;
+    this.#nextCommit ??= this.#commit();
+    return this.#lastStored = this.#nextCommit;
   }
 
   async #commit(): Promise<boolean> {
@@ -881,7 +907,7 @@ export class DiskReplica implements ComparableReplica {
     const rows = this.#waiting;
     this.#inTurn += rows.length;
     this.#waiting = [];
-    this.#storing = null;
+    this.#nextCommit = null;
     // These rows may rely on others that have failed.
     if (failures !== this.#failures) return false;
     try {
@@ -901,6 +927,11 @@ export class DiskReplica implements ComparableReplica {
       return false;
     }
   }
+}
+
+function fitOf({ from, head, term }: SentChange, own: Head): Fit {
+  if (compareVersions(own.version, head.version) >= 0) return "old";
+  return from === null || completes(from, own, term) ? "next" : "behind";
 }
 
 /** Returns true if rows that complete `from` also complete the version that a host has. */

@@ -317,7 +317,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
     },
     fault: {
       file: "disk_replica.ts",
-      code: "promised.older = Math.max(promised.older, promised.granted);",
+      code: "promised.earlierLeaseEnd = Math.max(earlierLeaseEnd, leaseEnd);",
       fault: "",
     },
   },
@@ -346,8 +346,8 @@ export const RULES: Readonly<Record<string, Rule>> = {
     },
     fault: {
       file: "disk_replica.ts",
-      code: "Math.max(promised.older, this.#started + lease)",
-      fault: "promised.older",
+      code: "Math.max(promised.earlierLeaseEnd, this.#started + lease)",
+      fault: "promised.earlierLeaseEnd",
     },
   },
   "a host shows its data only to the owner that it has promised": {
@@ -365,8 +365,9 @@ export const RULES: Readonly<Record<string, Rule>> = {
     },
     fault: {
       file: "disk_replica.ts",
-      code: `return promised.epoch === term.epoch ? undefined : "unsealed";`,
-      fault: "return undefined;",
+      code: "this.#stateOf(term, this.#promised(term.partition))",
+      fault:
+        `this.#refusal(term, this.#promised(term.partition)) ?? "promised"`,
     },
   },
   "a host applies only changes of the version that it has": {
@@ -398,7 +399,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
     },
     fault: {
       file: "disk_replica.ts",
-      code: "promised.named > table;",
+      code: "promised.newestTable > table;",
       fault: "false;",
     },
   },
