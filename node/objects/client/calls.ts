@@ -64,7 +64,7 @@ import type { OwnedPartition } from "../owner/partition.ts";
 import { decodeResult } from "../owner/replies.ts";
 import type { CallId } from "../owner/results/results.ts";
 import type { SharedTable } from "../placement/shared_table.ts";
-import { nodeOf, partitionOf } from "../placement/table.ts";
+import { nodeOf } from "../placement/table.ts";
 
 /** Interval at which waiting calls are checked, in ms. */
 const SWEEP = 100;
@@ -259,7 +259,7 @@ export class Calls implements CallTarget {
       );
       this.#context.counters.calls++;
       const number = ++this.#last;
-      const partition = this.#partitionOf(key);
+      const partition = this.#context.table.partitionOf(key);
       const own = this.#context.owned.get(partition);
       const reply = own && !isKeyed && !commit && !this.#numbers.has(key)
         ? this.#callOwn(
@@ -389,7 +389,8 @@ export class Calls implements CallTarget {
       for (const call of [...this.#open.values()]) {
         const isWaiting = call.node === "" && !call.isMissing &&
           this.#open.get(call.ticket) === call;
-        if (isWaiting && this.#context.owned.has(this.#partitionOf(call.key))) {
+        const { owned, table } = this.#context;
+        if (isWaiting && owned.has(table.partitionOf(call.key))) {
           this.#send(call);
         }
       }
@@ -467,11 +468,6 @@ export class Calls implements CallTarget {
     throw tooLong(this.#titleOf({ key, method }), length, maxArguments);
   }
 
-  #partitionOf(key: string): number {
-    const { current } = this.#context.table;
-    return current ? partitionOf(key, current.partitions.length) : NaN;
-  }
-
   /** Calls an object of this node, of whose key no other call waits. */
   #callOwn(
     own: OwnedPartition,
@@ -516,7 +512,7 @@ export class Calls implements CallTarget {
   #send(
     call: OpenCall,
     now = this.#clock.now(),
-    partition = this.#partitionOf(call.key),
+    partition = this.#context.table.partitionOf(call.key),
     isLater = call.attempts > 0,
   ): void {
     if (call.isHeld) return;
@@ -700,9 +696,9 @@ export class Calls implements CallTarget {
 
   /** Lets the owner drop the work of an aborted call. If it misses this, it waits for the timeout of the call. */
   #reportAbort({ node, key, number }: OpenCall): void {
-    const { isOwnClass, owned, scope } = this.#context;
+    const { isOwnClass, owned, scope, table } = this.#context;
     if (isOwnClass || node === "") return;
-    const partition = this.#partitionOf(key);
+    const partition = table.partitionOf(key);
     const caller = this.#caller;
     const id = { caller, number, lowest: number, received: NONE, timeout: 0 };
     if (node === scope.id) return void owned.get(partition)?.abort(key, id);

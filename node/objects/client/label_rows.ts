@@ -2,7 +2,7 @@
 import { LABELS } from "../built_in/reserved_rows.ts";
 import { decodeRow, type LabelRow } from "../labels/row.ts";
 import { isKey } from "../owner/store/key_store.ts";
-import { nodeOf, partitionOf } from "../placement/table.ts";
+import { nodeOf } from "../placement/table.ts";
 import { nullIfUnavailable, OutageError } from "../replication/quorum.ts";
 import { LABEL_ROW, readName, writeName } from "../wire/object_messages.ts";
 import type { KeyListsContext } from "./key_lists.ts";
@@ -31,15 +31,12 @@ export class LabelRows {
   /** Resolves to `null` if the key has no labels. Rejects if its owner does not answer. */
   async read(key: string): Promise<LabelRow | null> {
     const { scope, table, owners } = this.#context;
-    const partition = this.#partitionOf(key);
-    if (
-      nodeOf(table.current?.partitions[partition]?.owner ?? "") === scope.id
-    ) {
+    if (nodeOf(table.entryOf(key)?.owner ?? "") === scope.id) {
       const own = await this.#own(key);
       if (own) return decodeRow(own.bytes);
     } else {
       const answer = await owners.ask(
-        partition,
+        table.partitionOf(key),
         LABEL_ROW,
         (to) => writeName(to, key),
         TIMEOUT,
@@ -50,15 +47,9 @@ export class LabelRows {
   }
 
   async #own(key: string): Promise<{ bytes: Uint8Array | null } | null> {
-    return await this.#context.owned.get(this.#partitionOf(key))
+    const { owned, table } = this.#context;
+    return await owned.get(table.partitionOf(key))
       ?.access(key, ({ store }) => ({ bytes: store.bytesOf(LABELS) }))
       .catch(nullIfUnavailable) ?? null;
-  }
-
-  #partitionOf(key: string): number {
-    return partitionOf(
-      key,
-      this.#context.table.current?.partitions.length || 1,
-    );
   }
 }

@@ -56,7 +56,7 @@ import type { OwnedPartition } from "../owner/partition.ts";
 import { decodeExact } from "../../wire/exact_data.ts";
 import { decodeResult } from "../owner/replies.ts";
 import type { SharedTable } from "../placement/shared_table.ts";
-import { nodeOf, partitionOf } from "../placement/table.ts";
+import { nodeOf } from "../placement/table.ts";
 
 /** Time in which an owner must answer, in ms. */
 const TIMEOUT = 5_000;
@@ -537,10 +537,10 @@ export class Watches {
 
   async #ask(key: string, timeout: number): Promise<WatchedState | null> {
     const { table, owners, scope } = this.#context;
-    const entry = this.#context.table.entryOf(key);
+    const entry = table.entryOf(key);
     if (!entry || entry.owner === "") return null;
     const { epoch } = entry;
-    const partition = partitionOf(key, table.current?.partitions.length ?? 1);
+    const partition = table.partitionOf(key);
     const node = nodeOf(entry.owner);
     let answer: WatchAnswer;
     if (node === scope.id) {

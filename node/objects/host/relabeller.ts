@@ -22,7 +22,7 @@ import type { Labelling } from "../owner/labeller.ts";
 import type { OwnedPartition } from "../owner/partition.ts";
 import type { ExchangeEvents } from "../peers/exchange.ts";
 import type { SharedTable } from "../placement/shared_table.ts";
-import { nodeOf, type ObjectTable, partitionOf } from "../placement/table.ts";
+import { nodeOf, type ObjectTable } from "../placement/table.ts";
 import { markAt, withMarks } from "../placement/table_labels.ts";
 import { MovedError, OutageError } from "../replication/quorum.ts";
 import type { KeyHead } from "../wire/replica.ts";
@@ -278,7 +278,7 @@ export class Relabeller {
     );
     await this.#pace(entries.length);
     for (const { key } of entries) {
-      const n = partitionOf(key, table.current?.partitions.length || 1);
+      const n = table.partitionOf(key);
       const own = owned.get(n);
       if (!own || !partitions.has(n) || !isServing(own)) continue;
       await own.access(key, () => {});

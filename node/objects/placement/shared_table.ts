@@ -125,10 +125,16 @@ export class SharedTable {
     return this.current?.number ?? 0;
   }
 
+  /** Returns the partition of a key; `NaN` without a table. */
+  partitionOf(key: string): number {
+    return this.current
+      ? partitionOf(key, this.current.partitions.length)
+      : NaN;
+  }
+
   /** Returns the entry of the partition of a key; `undefined` without a table. */
   entryOf(key: string): PartitionEntry | undefined {
-    const partitions = this.current?.partitions ?? [];
-    return partitions[partitionOf(key, partitions.length)];
+    return this.current?.partitions[this.partitionOf(key)];
   }
 
   /** Sends a node the table if it has an older one, and asks for its table if that is newer. */
