@@ -4,6 +4,7 @@ import type { ObjectLog } from "../log/object_log.ts";
 import type { Log } from "../log/types.ts";
 import type { Item } from "../outbox/addresses.ts";
 import type { AbstractPublisher, Publisher } from "../outbox/types.ts";
+import type { NodeChoice } from "../owner/commits.ts";
 import type { Store } from "../owner/store/key_store.ts";
 import type { Segments } from "../owner/store/segments.ts";
 
@@ -40,7 +41,7 @@ export interface ObjectContext {
   readonly drainSignal: AbortSignal;
   readonly alarm: number | null;
   /** With `isFor`, only the watchers on the nodes that it chooses get the event. Positions then differ between nodes. */
-  emit(event: unknown, isFor?: (node: string) => boolean): void;
+  emit(event: unknown, isFor?: NodeChoice): void;
   publish(args: readonly unknown[]): void;
   /** Adds items to the outbox, even if that is full. */
   post(items: readonly Item[]): void;
