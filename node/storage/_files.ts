@@ -7,7 +7,7 @@ import {
   failedTablesIn,
   type Question,
   SqliteDatabase,
-} from "./sqlite_worker.ts";
+} from "./sqlite/worker.ts";
 import { type Storage, StorageError, type StoredRow } from "./types.ts";
 
 /** Creates a folder for one test. */

@@ -10,10 +10,10 @@ import {
 import { mutantTest } from "../../tests/harness/_mutant.ts";
 import { flip, tempFolder } from "./_files.ts";
 import { packRows, type RawRow, unpackRows } from "./packed.ts";
-import { ensureTable } from "./sqlite_checksums.ts";
-import { explain } from "./sqlite_errors.ts";
-import { checkPages } from "./sqlite_format.ts";
-import { SqliteRows } from "./sqlite_rows.ts";
+import { ensureTable } from "./sqlite/checksums.ts";
+import { explain } from "./sqlite/errors.ts";
+import { checkPages } from "./sqlite/format.ts";
+import { SqliteRows } from "./sqlite/rows.ts";
 import { seededRandom } from "@devts/routing/testing";
 import { testSeeds } from "../../tests/harness/seeds.ts";
 
@@ -416,8 +416,8 @@ const FAULTS: Record<
 for (const [name, [module, code, fault, test]] of Object.entries(FAULTS)) {
   Deno.test(mutantTest(
     `a table returns wrong rows if ${name}`,
-    { file: `sqlite_${module}.ts`, folder: "node/storage/", code, fault },
-    ["sqlite_rows.ts"],
+    { file: `${module}.ts`, folder: "node/storage/", code, fault },
+    ["rows.ts"],
     (mutant) => {
       // It is a copy of that module.
       const Rows = mutant.SqliteRows as typeof SqliteRows;

@@ -15,8 +15,8 @@ import { DAMAGED_KEYS } from "./damage.ts";
 import { setKeyScan } from "./key_scans.ts";
 import { packRows, unpackRows } from "./packed.ts";
 import { type StorageSnapshot, withSnapshots } from "./snapshots.ts";
-import type { Failure } from "./sqlite_errors.ts";
-import { onCleanExit } from "./sqlite_exit.ts";
+import type { Failure } from "./sqlite/errors.ts";
+import { onCleanExit } from "./sqlite/exit.ts";
 import {
   type Answer,
   type Batch,
@@ -29,7 +29,7 @@ import {
   type TableName,
   WORKER_NAME,
   workerUrl,
-} from "./sqlite_worker.ts";
+} from "./sqlite/worker.ts";
 import {
   type Storage,
   StorageError,

@@ -16,9 +16,9 @@ import { keyScanOf } from "./key_scans.ts";
 import { packRows } from "./packed.ts";
 import { withRandomReads } from "./random_reads.ts";
 import { sqlite } from "./sqlite.ts";
-import { Damage } from "./sqlite_errors.ts";
-import { SqliteRows } from "./sqlite_rows.ts";
-import { Scan } from "./sqlite_scan.ts";
+import { Damage } from "./sqlite/errors.ts";
+import { SqliteRows } from "./sqlite/rows.ts";
+import { Scan } from "./sqlite/scan.ts";
 import { StorageError, type StoredRow } from "./types.ts";
 
 const SEATS = { cluster: "test", name: "seats" };

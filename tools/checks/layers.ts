@@ -78,8 +78,7 @@ const NODE_SOCKETS: ReadonlySet<string> = new Set([
 const DEFAULT_LOGGER = "devts/compose/create_node.ts";
 
 /** The only files of a neutral folder that need a runtime: the parts of `sqlite()`. */
-const SQLITE =
-  /^node\/storage\/sqlite_(?:worker|format|locks|owner|exit|tables|checksums|rows|statements|keys|walks|log|scan)\.ts$/;
+const SQLITE = /^node\/storage\/sqlite\//;
 const NODE_FILES: ReadonlySet<string> = new Set([
   "node:buffer",
   "node:fs",

@@ -190,11 +190,11 @@ const ALLOWED: readonly Case[] = [
     source: `import { jetstream } from "@nats-io/jetstream";`,
   },
   {
-    path: "node/storage/sqlite_worker.ts",
+    path: "node/storage/sqlite/worker.ts",
     source: `import { DatabaseSync } from "node:sqlite";`,
   },
   {
-    path: "node/storage/sqlite_worker.ts",
+    path: "node/storage/sqlite/worker.ts",
     source: `import { rename } from "node:fs/promises";`,
   },
   {

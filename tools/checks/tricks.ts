@@ -191,7 +191,7 @@ export const ALLOWED: readonly Allowed[] = [
   ],
   ["devts/postgres/dial.ts", "message", 1, NO_CODE],
   ["node/coordination/nats.ts", "message", 2, NO_CODE],
-  ["node/storage/sqlite_errors.ts", "message", 3, NO_CODE],
+  ["node/storage/sqlite/errors.ts", "message", 3, NO_CODE],
   ["transport/tls_handshake.ts", "message", 2, NO_CODE],
   ["devts/compose/secure.ts", "message", 3, NO_CODE],
   ["node/network/handshakes.ts", "message", 2, NO_CODE],

@@ -23,7 +23,7 @@ const dist = new URL("dist/", ROOT);
 /** Files by their name in the package. */
 const input = {
   // Separate modules: `sqlite()` runs one in a worker, and `npx` the other.
-  "_sqlite_worker": fileAt("node/storage/sqlite_worker.ts"),
+  "_sqlite_worker": fileAt("node/storage/sqlite/worker.ts"),
   _devts: fileAt("tools/npm/_devts.mjs"),
 };
 for (const [entry, path] of Object.entries(readJson("deno.json").exports)) {

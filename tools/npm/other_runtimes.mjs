@@ -40,7 +40,7 @@ const bundle = await rolldown({
   cwd: fileAt(""),
   input: {
     _stand_in: fileAt("tools/npm/_stand_in.mjs"),
-    _sqlite_worker: fileAt("node/storage/sqlite_worker.ts"),
+    _sqlite_worker: fileAt("node/storage/sqlite/worker.ts"),
     ...Object.fromEntries(
       paths.map((path) => [path.slice(0, -3), fileAt(path)]),
     ),

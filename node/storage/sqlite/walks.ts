@@ -1,13 +1,13 @@
 /**
- * Reads ranges of a table, and checks that no damage hides a row: see `sqlite_rows.ts` for the rule of gaps.
+ * Reads ranges of a table, and checks that no damage hides a row: see `rows.ts` for the rule of gaps.
  *
  * SQLite reads all of a large row to compare its key, so one in the root page slows each search of its table. Walks
  * therefore make few searches, and cache the gap at the end of a range, where the next page would begin.
  */
 import type { DatabaseSync } from "node:sqlite";
-import { lengthWhile } from "../common/sorted_keys.ts";
-import { checkKey, checkRow, keyPartOf } from "./sqlite_checksums.ts";
-import { Damage } from "./sqlite_errors.ts";
+import { lengthWhile } from "../../common/sorted_keys.ts";
+import { checkKey, checkRow, keyPartOf } from "./checksums.ts";
+import { Damage } from "./errors.ts";
 import {
   bytesOf,
   compare,
@@ -16,8 +16,8 @@ import {
   keyOf,
   START,
   successorOf,
-} from "./sqlite_keys.ts";
-import type { Side, Statements } from "./sqlite_statements.ts";
+} from "./keys.ts";
+import type { Side, Statements } from "./statements.ts";
 
 /** A page ends with the row that brings it to this size, in bytes. */
 const PAGE_SIZE = 262_144;

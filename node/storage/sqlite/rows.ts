@@ -7,16 +7,10 @@
  */
 import { Buffer } from "node:buffer";
 import type { DatabaseSync } from "node:sqlite";
-import { eachRow, type RawRow } from "./packed.ts";
-import { compareText } from "./sorted_rows.ts";
-import {
-  checkKey,
-  checkRow,
-  columnsOf,
-  keySumOf,
-  sumOf,
-} from "./sqlite_checksums.ts";
-import { Damage } from "./sqlite_errors.ts";
+import { eachRow, type RawRow } from "../packed.ts";
+import { compareText } from "../sorted_rows.ts";
+import { checkKey, checkRow, columnsOf, keySumOf, sumOf } from "./checksums.ts";
+import { Damage } from "./errors.ts";
 import {
   bytesOf,
   compare,
@@ -26,14 +20,14 @@ import {
   keyOf,
   START,
   successorOf,
-} from "./sqlite_keys.ts";
+} from "./keys.ts";
 import {
   BATCHES,
   type Query,
   type Statements,
   statementsOf,
-} from "./sqlite_statements.ts";
-import { type ListedRow, type Row, Walks } from "./sqlite_walks.ts";
+} from "./statements.ts";
+import { type ListedRow, type Row, Walks } from "./walks.ts";
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();

@@ -1,7 +1,7 @@
 /** Reads all rows of a file slowly, to find damage while other replicas are sound. It gives old rows their checksums. */
 import { clearTimeout, setTimeout } from "node:timers";
-import type { Range } from "./sqlite_rows.ts";
-import type { ListedRow } from "./sqlite_walks.ts";
+import type { Range } from "./rows.ts";
+import type { ListedRow } from "./walks.ts";
 
 /** Maximum number of rows in a step. Commits wait for it. */
 const STEP = 200;

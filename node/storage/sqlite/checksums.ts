@@ -6,7 +6,7 @@
  */
 import type { DatabaseSync } from "node:sqlite";
 import { crc32 } from "node:zlib";
-import { Damage } from "./sqlite_errors.ts";
+import { Damage } from "./errors.ts";
 
 /** Returns the part of a checksum that covers only the key. In SQL, that is `sum >> 32`. */
 export function keySumOf(key: Uint8Array | string): number {

@@ -14,8 +14,8 @@
  */
 import { statSync } from "node:fs";
 import type { DatabaseSync, StatementSync } from "node:sqlite";
-import { Damage, failureOf, IN_USE, Refusal } from "./sqlite_errors.ts";
-import { configure, prepareFile } from "./sqlite_format.ts";
+import { Damage, failureOf, IN_USE, Refusal } from "./errors.ts";
+import { configure, prepareFile } from "./format.ts";
 import {
   attempt,
   builtIn,
@@ -24,8 +24,8 @@ import {
   LockReport,
   retakeLock,
   ServerLock,
-} from "./sqlite_locks.ts";
-import { hasLostCommits, rewriteLog } from "./sqlite_log.ts";
+} from "./locks.ts";
+import { hasLostCommits, rewriteLog } from "./log.ts";
 
 /** Time for which a commit waits for a tool that writes, as Litestream does, in ms. */
 const WRITE_TIMEOUT = 5_000;

@@ -8,15 +8,15 @@ import { dirname, resolve } from "node:path";
 import process, { platform, versions } from "node:process";
 import type { DatabaseSync, StatementSync } from "node:sqlite";
 import { clearInterval, setInterval } from "node:timers";
-import { packRows } from "./packed.ts";
-import { columnsOf, ensureTable } from "./sqlite_checksums.ts";
-import { explain, type Failure, failureOf, Refusal } from "./sqlite_errors.ts";
-import { checkPages, isLarge, pragma } from "./sqlite_format.ts";
-import { builtIn } from "./sqlite_locks.ts";
-import { checkCluster, FileOwner } from "./sqlite_owner.ts";
-import { type Range, SqliteRows } from "./sqlite_rows.ts";
-import { Scan } from "./sqlite_scan.ts";
-import { detach, namesIn, purge, tableOf } from "./sqlite_tables.ts";
+import { packRows } from "../packed.ts";
+import { columnsOf, ensureTable } from "./checksums.ts";
+import { explain, type Failure, failureOf, Refusal } from "./errors.ts";
+import { checkPages, isLarge, pragma } from "./format.ts";
+import { builtIn } from "./locks.ts";
+import { checkCluster, FileOwner } from "./owner.ts";
+import { type Range, SqliteRows } from "./rows.ts";
+import { Scan } from "./scan.ts";
+import { detach, namesIn, purge, tableOf } from "./tables.ts";
 
 /** Number of free pages that are never removed. */
 const FREE_PAGES = 1_024;

@@ -1,6 +1,6 @@
 /** The settings and the header of a SQLite file, and the checks when it is opened. */
 import type { DatabaseSync } from "node:sqlite";
-import { Damage, Refusal } from "./sqlite_errors.ts";
+import { Damage, Refusal } from "./errors.ts";
 
 /** "devt" in ASCII, in the header of every file of this storage. */
 const APPLICATION_ID = 0x64657674;

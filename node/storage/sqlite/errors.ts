@@ -1,6 +1,6 @@
 /** Errors of SQLite, as kinds of failure of a storage. */
-import { propertiesOf } from "../common/properties.ts";
-import type { StorageFailure } from "./types.ts";
+import { propertiesOf } from "../../common/properties.ts";
+import type { StorageFailure } from "../types.ts";
 
 /** A failure as the worker sends it to the other thread. */
 export interface Failure {

@@ -15,7 +15,7 @@ import {
 } from "node:fs";
 import process from "node:process";
 import type { DatabaseSync } from "node:sqlite";
-import { failureOf } from "./sqlite_errors.ts";
+import { failureOf } from "./errors.ts";
 
 /** Loads SQLite at its first use. Node.js 22 warns when it is loaded, also in a server that then uses PostgreSQL. */
 export function builtIn(): typeof import("node:sqlite") {

@@ -7,7 +7,7 @@
  */
 import { Buffer } from "node:buffer";
 import { closeSync, openSync, readSync, statSync, writeSync } from "node:fs";
-import { isPermitted } from "./sqlite_locks.ts";
+import { isPermitted } from "./locks.ts";
 
 /** Lengths of the header of the log and of a frame, of SQLite's default page, and of an atomic write, in bytes. */
 const HEADER = 32;

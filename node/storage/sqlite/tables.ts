@@ -9,7 +9,7 @@
  * | `deleted:UUID:FEATURE` | rows that wait for their deletion                          |
  */
 import type { DatabaseSync } from "node:sqlite";
-import type { TableNames } from "./catalog.ts";
+import type { TableNames } from "../catalog.ts";
 
 const USUAL = /^state:(.*)$/s;
 const HEX = /^state-hex:((?:[0-9A-F]{2})+)$/;

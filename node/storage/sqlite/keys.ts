@@ -1,7 +1,7 @@
 /** Compares and checks the keys of a SQLite table, which are UTF-8 bytes. */
 import { Buffer } from "node:buffer";
-import { checkKey } from "./sqlite_checksums.ts";
-import { Damage } from "./sqlite_errors.ts";
+import { checkKey } from "./checksums.ts";
+import { Damage } from "./errors.ts";
 
 /** Precedes all other keys. */
 export const START: Uint8Array = new Uint8Array(0);
