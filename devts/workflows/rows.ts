@@ -130,7 +130,7 @@ export interface Head extends Origin {
   /** `true` if a job or a child run has failed. That needs a verdict, and may have children of its own left. */
   readonly hasFailedChild?: true | undefined;
   /** `true` if its children are cancelled, and one that has failed, or may just do so, must still learn of its expiry. */
-  readonly hasFailedJob?: true | undefined;
+  readonly mayLeaveOrphans?: true | undefined;
   /** `true` from a cancel that lasts, also of an ancestor, until a retry. Nobody has a use for its unshielded jobs. */
   readonly isWithdrawn?: true | undefined;
   /** `true` if an ancestor is gone. Its children learn that when it ends. */

@@ -242,14 +242,14 @@ testWork("steps", {
   faults: plantedIn("workflows/", "workflow", stepOf, [
     [
       "it fails alone, after ten crashes",
-      "runner.ts",
+      "loss_counter.ts",
       "FREE_LOSSES = 3",
       "FREE_LOSSES = Infinity",
     ],
     [
       "isRepeated tells of a retry by hand",
-      "runner.ts",
-      "this.#store.set(RETRIED + key, roundAfter(row) ?? true);",
+      "retry.ts",
+      "run.store.set(RETRIED + key, roundAfter(row) ?? true);",
       "",
     ],
   ]),

@@ -45,7 +45,9 @@ import {
 } from "../options.ts";
 import { FILTERS, RUN } from "../rows.ts";
 import type { Start, WorkflowContext } from "../run/context.ts";
-import type { Retried, RunEvent, Runner } from "../run/runner.ts";
+import type { RunEvent } from "../run/reads.ts";
+import type { Retried } from "../run/retry.ts";
+import type { Runner } from "../run/runner.ts";
 import type {
   Run,
   RunFilter,

@@ -21,7 +21,8 @@ import {
 } from "../rows.ts";
 import type { RuleSet } from "../rule_sets.ts";
 import { ownLabels } from "../run/labels.ts";
-import type { RowPage, Runner } from "../run/runner.ts";
+import type { RowPage } from "../run/reads.ts";
+import type { Runner } from "../run/runner.ts";
 import type { Run, RunState, StepChild, StepRecord } from "../types.ts";
 import { readValue, resultOf } from "../values.ts";
 

@@ -2,11 +2,8 @@
  * The steps of an execution that await a method, a job or a run. A step's row and its request commit together, and the
  * answer ends the step in `../run/family.ts`, also while no execution is in memory.
  */
-import type { Scope } from "@devts/node";
 import { Fifo } from "@devts/node/internal";
-import { callItem, type Item } from "@devts/node/objects/internal";
 import { uuidOf } from "../../work/attempts/receipts.ts";
-import { CHILD, type ChildRequest, type Verdict } from "../../work/children.ts";
 import {
   addressOfRun,
   type ChildRow,
@@ -27,41 +24,16 @@ import type { Journal } from "./journal.ts";
 /** Interval at which a run checks whether its full outbox has room for a call, in ms. */
 const OUTBOX_CHECK = 5_000;
 
-/** The fields that identify a run for its children. */
-export interface Parent {
-  readonly id: string;
-  readonly nonce: string;
-}
-
 type Run = Pick<
   ExecutedRun,
-  "id" | "origin" | "store" | "outbox" | "hasChildren" | "ruleSet"
+  | "id"
+  | "origin"
+  | "store"
+  | "outbox"
+  | "hasChildren"
+  | "cancelChild"
+  | "ruleSet"
 >;
-
-/** Returns the item that asks for the answer of a step, cancels its child, or gives that a verdict. */
-export function requestOf(
-  scope: Scope,
-  parent: Parent,
-  key: string,
-  { kind, address, token }: ChildRow,
-  op: "ask" | "cancel" | Verdict,
-  { keepUntil = 0, isGone = false, isWithdrawn = false, hasVerdict = false } =
-    {},
-): Item {
-  const replyTo = [addressOfRun(scope.name, parent.id), key, token] as const;
-  if (kind === "method") return callItem(scope, "", address, "", [], replyTo);
-  const id = uuidOf(`${parent.nonce} ${key}`);
-  const request: ChildRequest<never> = {
-    op,
-    ...isGone && { isGone },
-    ...isWithdrawn && { isWithdrawn },
-    ...hasVerdict && { hasVerdict },
-    id,
-    replyTo,
-    ...keepUntil > 0 && { keepUntil },
-  };
-  return callItem(scope, "", address, CHILD, [request]);
-}
 
 /** Returns true if a step has started its child, and lacks the answer. */
 export function isAwaited(
@@ -250,27 +222,11 @@ export class Children {
   cancel(call: ChildCall, cancelledBy: "run" | "timeout"): void {
     const child = call.row?.child;
     if (!child || !this.#cancellable.delete(call)) return;
-    const hasVerdict = child.kind === "job" || cancelledBy === "timeout";
-    const isWithdrawn = cancelledBy === "run" && this.#run.ruleSet.cancelLasts;
-    this.#request(call, child, "cancel", { hasVerdict, isWithdrawn });
+    this.#run.cancelChild(call.key, child, cancelledBy);
     this.#journal.change(call, {
       child: { ...child, cancelledBy },
       due: undefined,
     });
-    // There is no child that would answer the cancel.
-    if (child.retryAt !== undefined) this.#request(call, child, "ask");
-  }
-
-  #request(
-    { key }: ChildCall,
-    child: ChildRow,
-    op: "ask" | "cancel",
-    facts: { hasVerdict?: boolean; isWithdrawn?: boolean } = {},
-  ): void {
-    const { id, origin: { nonce }, outbox } = this.#run;
-    outbox.post([
-      requestOf(this.#context.scope, { id, nonce }, key, child, op, facts),
-    ]);
   }
 
   /** Forgets the steps that have not started, as they are rejected. The shielded ones stay. */

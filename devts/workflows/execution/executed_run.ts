@@ -1,7 +1,7 @@
 /** The interface between an execution and the object of its run. Each part of the execution picks the members that it uses. */
 import type { KeyStore, ObjectContext } from "@devts/node/objects/internal";
 import type { Published } from "../../work/attempts/published.ts";
-import type { Head, Origin, StoredValue } from "../rows.ts";
+import type { ChildRow, Head, Origin, StoredValue } from "../rows.ts";
 import type { RuleSet } from "../rule_sets.ts";
 import type { Inbox } from "../run/inbox.ts";
 import type { OwnSteps } from "../run/own_steps.ts";
@@ -33,6 +33,8 @@ export interface ExecutedRun {
   readonly outbox: Pick<ObjectContext, "post" | "isOutboxFull">;
   /** Is called when children have started. */
   hasChildren(): void;
+  /** Sends a cancel to the child of a step. */
+  cancelChild(key: string, child: ChildRow, by: "run" | "timeout"): void;
   /** Is called with the row of a failed call after which the function has gone on. */
   handled(key: string): void;
   /** Resolves once all rows are committed, and to false unless this node still owns the run. */

@@ -69,15 +69,21 @@ type State =
  */
 type Role = "owner" | "detached" | "stopped";
 
-/** The result of a round of `advance`. Times are in ms since 1970. */
+/** The reason why an execution does not go on. Times are in ms since 1970. */
+export type Halt =
+  /** No step runs, so the run can be evicted until the next event or this time. */
+  | { readonly name: "suspend"; readonly until: number }
+  | { readonly name: "end"; readonly outcome: Outcome }
+  /** It was stopped or detached. */
+  | { readonly name: "dropped" };
+
+/** The result of a round of `advance`. */
 type Next =
   /** Something has changed, so another round follows at once. */
   | { readonly name: "again" }
   /** Steps run. Another round follows at the next event, or at this time. */
   | { readonly name: "pause"; readonly until: number }
-  /** No step runs, so the run can be evicted until the next event or this time. */
-  | { readonly name: "suspend"; readonly until: number }
-  | { readonly name: "end"; readonly outcome: Outcome };
+  | Halt;
 
 /** The answers that a replay has got from `step.patched`, without the retired patches. */
 export interface Branches {
@@ -166,20 +172,16 @@ export class Execution {
     this.#prepared = this.#takeTurns().then(() => void (this.#prepared = null));
   }
 
-  /**
-   * Goes on until no step runs. Resolves to the outcome, to the time at which there is work again, or to `null`
-   * after `stop` or `detach`.
-   */
-  async advance(): Promise<Outcome | number | null> {
+  /** Goes on until no step runs. */
+  async advance(): Promise<Halt> {
     if (this.#prepared) await this.#prepared;
     for (;;) {
       while (this.#hasTurn) await this.#takeTurns();
-      if (this.#role !== "owner") return null;
+      if (this.#role !== "owner") return { name: "dropped" };
       this.#journal.save();
       const next = this.#round();
-      if (next.name === "end") return next.outcome;
-      if (next.name === "suspend") return next.until;
       if (next.name === "pause") await this.#pause(next.until);
+      else if (next.name !== "again") return next;
     }
   }
 

@@ -12,12 +12,12 @@ export function expiryOf(
     lanes: [LANES.done, LANES.cancelled, LANES.failed, LANES[HANDLED]],
     row: HEAD,
     async prepare(head) {
-      const { version, ended, outbox, askAt, hasFailedChild, hasFailedJob } =
-        propertiesOf(
-          head,
-        );
+      const { version, ended, outbox, askAt, hasFailedChild, mayLeaveOrphans } =
+        propertiesOf(head);
       // It has children to cancel or to notify.
-      if (askAt !== undefined || hasFailedChild || hasFailedJob) return false;
+      if (askAt !== undefined || hasFailedChild || mayLeaveOrphans) {
+        return false;
+      }
       if (version !== VERSION || ended === undefined) return false;
       if (typeof outbox !== "number" || !starts) return true;
       // A run is never deleted before its row of the outbox. If that fails, its own alarm reports why.

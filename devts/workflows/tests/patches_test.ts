@@ -105,7 +105,7 @@ testRule(
     ]);
   },
   {
-    file: "runner.ts",
+    file: "retry.ts",
     code: 'row.kind === "patched" && row.isRetriable',
     fault: "false",
   },

@@ -23,9 +23,9 @@ testSeeds(
 const RULES: Readonly<
   Record<string, readonly [string, string, string, KindName, RegExp]>
 > = {
-  "28: a step adopts no stranger": [
-    "runner.ts",
-    "if (head && !isOwn) return family.refuse(replyTo);",
+  "28: a step adopts no unrelated run": [
+    "parent_link.ts",
+    "if (head && !isOwn) return this.#refuse(replyTo);",
     "",
     "stranger",
     /: label: job,work/,
@@ -73,7 +73,7 @@ const RULES: Readonly<
     /undo/,
   ],
   "34: retry continues the failed child": [
-    "runner.ts",
+    "parent_link.ts",
     'head && head.state !== "cancelled"',
     'head && head.state !== "cancelled" && head.state !== "failed"',
     "retry",
@@ -88,21 +88,21 @@ const RULES: Readonly<
   ],
   "35: a call has no attempts": [
     "family.ts",
-    "outcome.error && this.#head?.isCancelling",
+    "outcome.error && this.#run.head?.isCancelling",
     "outcome.error",
     "refused",
     /: undefined: taken/,
   ],
   "36: a waiting step asks again": [
     "family.ts",
-    'if (!isHeld) this.#request(key, "ask");',
+    'if (!isHeld) sendRequest(this.#run, key, child, "ask");',
     "",
     "lossy",
     /has not ended/,
   ],
   "36: and fails if its child is missing": [
-    "runner.ts",
-    'return family.answer(replyTo, { kind: "lost" });',
+    "parent_link.ts",
+    'return this.answer(replyTo, { kind: "lost" });',
     "return;",
     "orphan",
     /has not ended/,

@@ -31,8 +31,8 @@ const RULES: Readonly<
   ],
   "1: and only under a valid lease": [
     "runner.ts",
-    "this.#object.confirmed()",
-    "this.#object.committed()",
+    "object.confirmed()",
+    "object.committed()",
     /was repeated after it had completed|after its refund/,
     "runPauses",
   ],
@@ -75,7 +75,7 @@ const RULES: Readonly<
   ],
   "7: messages are stored before the start": [
     "runner.ts",
-    'if (state === undefined) this.#plan("unstarted", at + rules.keep);',
+    'if (state === undefined) this.#run.plan("unstarted", at + rules.keep);',
     "if (state === undefined) this.#store.delete(this.#inbox.next(name).row);",
     /has not ended/,
   ],
@@ -92,7 +92,7 @@ const RULES: Readonly<
     /is cancelled while its step runs/,
   ],
   "9: retry reopens only failures that nothing has handled": [
-    "runner.ts",
+    "retry.ts",
     "if (row.isRetriable) {",
     "if (true) {",
     /was provisioned after its refund/,
@@ -116,21 +116,21 @@ const RULES: Readonly<
     /stray has not ended/,
   ],
   "11: a run fails after it has lost ten servers": [
-    "runner.ts",
+    "loss_counter.ts",
     "count >= MAX_LOSSES",
     "false",
     /poison.* has not ended/,
   ],
   "11: the runs of a crashed server resume at different times": [
-    "runner.ts",
+    "loss_counter.ts",
     "pause = count < FREE_LOSSES",
     "pause = true",
     /(?<!poison) is listed as failed.*lost 10 servers/,
   ],
   "12: the alarm of a run has its state": [
     "runner.ts",
-    "this.#plan(state, now + keep);",
-    'this.#plan("done", now + keep);',
+    "this.#run.plan(state, now + keep);",
+    'this.#run.plan("done", now + keep);',
     /is listed as undefined/,
   ],
   "14: the function does not learn of a lost result": [
@@ -178,7 +178,7 @@ const RULES: Readonly<
   ],
   "19: cancel reaches a remote step": [
     "runner.ts",
-    'this.#head?.isCancelling ? "cancel" : "continue"',
+    'this.#run.head?.isCancelling ? "cancel" : "continue"',
     '"continue"',
     /has missed its cancel/,
   ],
@@ -203,8 +203,8 @@ const RULES: Readonly<
     "runSafeKinds",
   ],
   "43: and if a failure has overtaken it": [
-    "runner.ts",
-    " && !this.#ruleSet.cancelLasts",
+    "retry.ts",
+    " && !run.ruleSet.cancelLasts",
     "",
     /outlives its retry/,
     "runSafeKinds",

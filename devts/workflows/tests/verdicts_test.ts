@@ -90,7 +90,7 @@ testRule("until the parent has decided, retryAll skips them", async (lab) => {
   await flow.send("order", "packed");
   assertEquals(await handlings(), ["handled", "handled"]);
 }, {
-  file: "family.ts",
+  file: "verdicts.ts",
   code: '"pending" ? null',
   fault: '"pending" ? "unhandled"',
 });
@@ -169,7 +169,7 @@ testRule(
     const { state, handling } = await flow.get("sale") ?? {};
     assertEquals([state, handling], ["failed", undefined]);
   },
-  { file: "family.ts", code: 'cancelledBy === "run"', fault: "false" },
+  { file: "verdicts.ts", code: 'cancelledBy === "run"', fault: "false" },
 );
 
 Deno.test("a long queue takes verdicts for jobs that are not in memory", async () => {

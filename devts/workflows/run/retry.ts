@@ -1,0 +1,65 @@
+/** Changes the rows of a failed or blocked run, so that its next execution goes on. */
+import { quoted } from "@devts/node/internal";
+import { roundAfter } from "../execution/children.ts";
+import {
+  EARLIER,
+  hasFailed,
+  RETRIED,
+  STEP,
+  type StepRow,
+  titleOf,
+} from "../rows.ts";
+import type { StoredRun } from "./stored_run.ts";
+
+/** The answer to `retry`. `note` names the failed steps that are not repeated; it is empty without any. */
+export interface Retried {
+  readonly note: string;
+}
+
+/** Marks a run as running, and adds `warning` to the note. Returns `null` unless the run is failed or blocked. */
+export function reopenRun(
+  run: StoredRun,
+  warning: string,
+  forbidsRestarts: boolean,
+): Retried | null {
+  const { state } = run.head ?? {};
+  if (state !== "failed" && state !== "blocked") return null;
+  const note = [state === "failed" && reopenSteps(run), warning]
+    .filter(Boolean).join("; ");
+  if (note) run.context.log.retried(run.id, note);
+  run.update({
+    state: "running",
+    ended: undefined,
+    error: undefined,
+    blocked: undefined,
+    ...state === "failed" &&
+      { handling: undefined, isWithdrawn: undefined, forbidsRestarts: true },
+    ...!forbidsRestarts && { forbidsRestarts: undefined },
+    // A failure may have overtaken a cancel.
+    ...state === "failed" && !run.ruleSet.cancelLasts &&
+      { isCancelling: undefined, wasCancelled: undefined },
+  });
+  return { note };
+}
+
+/** Prepares the failed steps for a retry. Returns a note on those that stay failed. */
+function reopenSteps(run: StoredRun): string {
+  const kept: string[] = [];
+  for (const [key, row] of run.store.entries<StepRow>(STEP)) {
+    const { child, isRetriable } = row;
+    if (child?.kind === "run" && (isRetriable || child.hasStopped)) {
+      run.store.set(EARLIER + key, [child.token, child.address]);
+    }
+    if (row.kind === "patched" && row.isRetriable) run.store.delete(key);
+    if (!hasFailed(row) || row.isCancelled) continue;
+    if (row.isRetriable) {
+      run.store.delete(key);
+      run.store.set(RETRIED + key, roundAfter(row) ?? true);
+    } else if (!row.isLost) kept.push(quoted(titleOf(key)));
+  }
+  if (kept.length === 0) return "";
+  const more = kept.length > 1 ? ` and ${kept.length - 1} more` : "";
+  return `the retry does not repeat the failed step ${
+    kept[0]
+  }${more}, as later steps may rest on the failure; start a new run for that work`;
+}
