@@ -35,7 +35,7 @@ export function pieceOf(id: string, origin: number): Piece {
 }
 
 /** Returns true if the job that has the id of a receipt is that of the receipt, and can run again. */
-export function isOpen({ tag }: Subject, found: FoundJob | null): boolean {
+export function canRunAgain({ tag }: Subject, found: FoundJob | null): boolean {
   return found !== null && found.state !== "done" &&
     pieceOf(found.id, originOf(found.job)).tag === tag;
 }

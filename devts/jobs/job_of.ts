@@ -5,7 +5,7 @@ import { errorFor, type RunError } from "../work/attempts/stored_errors.ts";
 import { parentOf } from "../work/children.ts";
 import { JobError } from "./errors.ts";
 import type { FoundJob } from "./messages.ts";
-import { CANCELLED, handlingOf, type JobRow } from "./rows.ts";
+import { handlingOf, isCancelled, type JobRow } from "./rows.ts";
 import type { Job } from "./types.ts";
 
 /** Returns a job in the form for applications. */
@@ -18,7 +18,7 @@ export function jobOf<T, R>(
   return {
     id,
     state,
-    cancelled: state === "failed" && error === CANCELLED,
+    cancelled: isCancelled(job),
     ...replyTo && { parent: parentOf(replyTo) },
     ...handling && { handling },
     key: job.key,

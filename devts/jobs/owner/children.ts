@@ -9,7 +9,7 @@ import {
 import type { RunError } from "../../work/attempts/stored_errors.ts";
 import type { ChildAnswer, ChildRequest } from "../../work/children.ts";
 import type { NewJob } from "../messages.ts";
-import { CANCELLED, type JobRow } from "../rows.ts";
+import { isCancelled, type JobRow } from "../rows.ts";
 
 /** Returns the jobs that a delivery of requests touches. */
 export function childrenIn(
@@ -24,12 +24,10 @@ export function childrenIn(
 }
 
 /** Returns the answer of a job that has finished. */
-export function answerOf(
-  codec: Codec,
-  { result: bytes, notes, error: message, thrown, ended }: JobRow,
-): ChildAnswer {
+export function answerOf(codec: Codec, job: JobRow): ChildAnswer {
+  const { result: bytes, notes, error: message, thrown, ended } = job;
   if (bytes) return { kind: "done", value: { bytes, notes } };
-  if (message === CANCELLED) return { kind: "cancelled" };
+  if (isCancelled(job)) return { kind: "cancelled" };
   // A worker has encoded it.
   const error = thrown?.[0] === ended
     ? decodeExact(codec, thrown[1]) as RunError

@@ -1,7 +1,7 @@
 /** What the owner of a queue keeps of a job besides its row. */
 import type { Codec } from "@devts/protocol";
 import { SUSPECT } from "../../work/attempts/losses.ts";
-import { CANCELLED, handlingOf, type JobRow } from "../rows.ts";
+import { handlingOf, isCancelled, type JobRow } from "../rows.ts";
 import type { JobStatus } from "../types.ts";
 import type { PackedJob } from "./packs/format.ts";
 
@@ -112,10 +112,9 @@ export function sizeOfRow(id: string, length: number): number {
   return length + 3 * id.length;
 }
 
-function placeOf({ state, due, error, promoted, blocked }: JobRow): Place {
-  if (state !== "waiting") {
-    return state === "failed" && error === CANCELLED ? "cancelled" : state;
-  }
+function placeOf(job: JobRow): Place {
+  const { state, due, promoted, blocked } = job;
+  if (state !== "waiting") return isCancelled(job) ? "cancelled" : state;
   if (due > 0 && due !== promoted) return "delayed";
   return blocked ? "blocked" : "ready";
 }

@@ -25,6 +25,7 @@ import { idsOf, rowOfPacked } from "./packs/format.ts";
 import { Packs, type PacksContext } from "./packs/packs.ts";
 import { ReadyQueue } from "./ready_queue.ts";
 import {
+  isOpen,
   JOB,
   type JobRow,
   REPLACED,
@@ -565,9 +566,9 @@ export class JobTable {
   }
 
   #list(entry: Entry, isCold: boolean): void {
-    const { id, key, status, ended } = entry;
-    if (key !== "" && ended === 0) this.keys.count(entry, 1, isCold);
-    if (ended === 0 && entry.number <= this.#tenanted) {
+    const { id, key, status } = entry;
+    if (key !== "" && isOpen(entry)) this.keys.count(entry, 1, isCold);
+    if (isOpen(entry) && entry.number <= this.#tenanted) {
       entry.tenant = this.keys.tenantOf(entry, isCold);
       this.limits.checkTenant(entry, this.groups.of(entry));
     }
@@ -577,8 +578,8 @@ export class JobTable {
   }
 
   #unlist(entry: Entry, isCold: boolean): void {
-    const { key, status, ended } = entry;
-    if (key !== "" && ended === 0) this.keys.count(entry, -1, isCold);
+    const { key, status } = entry;
+    if (key !== "" && isOpen(entry)) this.keys.count(entry, -1, isCold);
     if (entry.isHandled) this.#handled--;
     if (status !== "gone") this.#lists[status].remove(entry);
   }

@@ -5,6 +5,7 @@ import type { QueueRules } from "../../options.ts";
 import {
   ABORTED,
   type AbortedRow,
+  isOpen,
   JOB,
   KEY_RATE,
   PACK,
@@ -110,8 +111,9 @@ function derive(store: KeyStore, rows: Rows, context: IndexesContext): void {
   indexes.flush({ last, lastWake, time: 0 });
 }
 
-function countsInKey({ key, ended, isRetry, place }: Entry): boolean {
-  return key !== "" && ended === 0 && (isRetry || place === "blocked");
+function countsInKey(entry: Entry): boolean {
+  const { key, isRetry, place } = entry;
+  return key !== "" && isOpen(entry) && (isRetry || place === "blocked");
 }
 
 function withJob(row: KeyRow, { isRetry, place }: Entry): KeyRow {
