@@ -3,7 +3,12 @@
  * sees either nothing or everything. Their tables record each stage, from which a repeated restore continues.
  */
 import type { Node } from "@devts/node";
-import { quoted, reasonOf, warnOfUnknown } from "@devts/node/internal";
+import {
+  maxUtf8Length,
+  quoted,
+  reasonOf,
+  warnOfUnknown,
+} from "@devts/node/internal";
 import {
   AdminClient,
   epochAt,
@@ -196,7 +201,7 @@ async function verify(
       for (const [name, value] of rows) {
         one.longestRow = Math.max(
           one.longestRow,
-          (value?.length ?? 0) + 3 * name.length,
+          (value?.length ?? 0) + maxUtf8Length(name),
         );
       }
     }

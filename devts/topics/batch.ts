@@ -9,7 +9,7 @@
  *
  * A batch of a compacted base has format 2. Its count includes the removed messages that follow its records.
  */
-import { Reader, Writer } from "@devts/node/internal";
+import { maxUtf8Length, Reader, Writer } from "@devts/node/internal";
 
 /** The version of all rows and messages of topics. */
 export const FORMAT = 1;
@@ -60,7 +60,8 @@ export function readerOf(bytes: Uint8Array, start = 0): Reader {
 
 /** Returns an upper bound of the length of a record, in bytes. */
 export function sizeOf({ key, id, trace, data }: Encoded): number {
-  return 16 + 3 * (key.length + id.length + trace.length) + data.length;
+  return 16 + maxUtf8Length(key) + maxUtf8Length(id) + maxUtf8Length(trace) +
+    data.length;
 }
 
 export function writeRecord(writer: Writer, record: Encoded): void {

@@ -6,6 +6,7 @@
  * Such a record has no trace, and that field marks it. A node whose schema refuses the original reads the data. So if the
  * output differs from the original, it is the data, and the JSON of the original follows the mark.
  */
+import { maxUtf8Length } from "@devts/node/internal";
 import { isDeepStrictEqual } from "node:util";
 import { parseExactly } from "../work/outbox/exact_json.ts";
 import type { Encoded } from "./batch.ts";
@@ -34,7 +35,7 @@ export function contentOf(
   if (isDeepStrictEqual(output, original)) return { data, trace: MARK };
   const trace = MARK + json;
   const fits = trace.length <= MAX_SQL_TRACE &&
-    data.length + 3 * trace.length <= max;
+    data.length + maxUtf8Length(trace) <= max;
   return fits ? { data, trace } : { data: encode(original), trace: MARK };
 }
 

@@ -1,4 +1,5 @@
 /** What the owner of a queue keeps of a job besides its row. */
+import { maxUtf8Length } from "@devts/node/internal";
 import type { Codec } from "@devts/protocol";
 import { SUSPECT } from "../../work/attempts/losses.ts";
 import { handlingOf, isCancelled, type JobRow } from "../rows.ts";
@@ -109,7 +110,7 @@ export function decodeJob(codec: Codec, bytes: Uint8Array): JobRow {
 
 /** Returns the size of a job whose row takes `length` bytes: see {@linkcode Entry.size}. */
 export function sizeOfRow(id: string, length: number): number {
-  return length + 3 * id.length;
+  return length + maxUtf8Length(id);
 }
 
 function placeOf(job: JobRow): Place {

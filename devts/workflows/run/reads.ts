@@ -1,4 +1,5 @@
 /** Answers the reads of a run from its stored rows. Each function returns `null` if there is no run. */
+import { maxUtf8Length } from "@devts/node/internal";
 import { LABELS } from "@devts/node/objects/internal";
 import { parentOf } from "../../work/children.ts";
 import {
@@ -74,7 +75,7 @@ export function readRows(
   for (const name of names) {
     const bytes = store.bytesOf(name);
     if (bytes === null) continue;
-    room -= bytes.length + 3 * name.length + 8;
+    room -= bytes.length + maxUtf8Length(name) + 8;
     if (room < 0 && (rows.length > 0 || labels)) {
       return { ...page, isLast: false };
     }
