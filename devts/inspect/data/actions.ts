@@ -23,7 +23,8 @@ const BULK_TIMEOUT = 3_600_000;
 /** Resolves to a sentence about the result, or to false if the action has found nothing to change. */
 type Perform = (source: Source, ...args: string[]) => Promise<string | false>;
 
-const PERFORM: Readonly<Record<ActionName, Perform>> = {
+/** Returns the function of each action. `lacksConsent` is true if the operator has not allowed a child run to restart. */
+const performers = (lacksConsent: boolean): Record<ActionName, Perform> => ({
   "jobs retry": async ({ inspector }, queue, id) =>
     await inspector.queues.retry(queue, id) &&
     "The job waits for a worker again.",
@@ -40,7 +41,12 @@ const PERFORM: Readonly<Record<ActionName, Perform>> = {
   "jobs resume": (source, queue) => setPaused(source, queue, false),
   "topics retry": changeLetters("retry", "Retried"),
   "topics discard": changeLetters("discard", "Discarded"),
-  "workflows retry": retryRun(false),
+  async "workflows retry"({ inspector }, workflow, id) {
+    const request = { workflow, id, lacksConsent };
+    const retried = await inspector.workflows.ask("retry", request, TIMEOUT);
+    return retried !== null &&
+      `The run was retried${retried.note && `: ${retried.note}`}.`;
+  },
   "workflows cancel": async ({ inspector }, workflow, id) =>
     await inspector.workflows.ask("cancel", { workflow, id }, TIMEOUT) &&
     "The run was cancelled.",
@@ -68,7 +74,7 @@ const PERFORM: Readonly<Record<ActionName, Perform>> = {
   },
   "stuck retry": unstick(false, "Items that are sent again"),
   "stuck discard": unstick(true, "Discarded items"),
-};
+});
 
 /** Performs the action in the body of a request, `{ action, args, isForced }`. Resolves to a sentence about its result. */
 export async function act(
@@ -102,7 +108,7 @@ export async function act(
     who,
     action,
     names,
-    () => (lacksConsent ? retryRun(true) : PERFORM[action])(source, ...args),
+    () => performers(lacksConsent)[action](source, ...args),
   );
   if (result) return result;
   throw new Refusal(
@@ -172,15 +178,6 @@ async function setPaused(
   return isPaused
     ? "The queue is paused: running jobs finish, and no others start."
     : "The queue continues.";
-}
-
-function retryRun(lacksConsent: boolean): Perform {
-  return async ({ inspector }, workflow, id) => {
-    const request = { workflow, id, lacksConsent };
-    const retried = await inspector.workflows.ask("retry", request, TIMEOUT);
-    return retried !== null &&
-      `The run was retried${retried.note && `: ${retried.note}`}.`;
-  };
 }
 
 function changeLetters(method: "retry" | "discard", done: string): Perform {
