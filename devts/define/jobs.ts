@@ -57,10 +57,10 @@ export interface FailedJob<T = unknown> {
   readonly error: string;
 }
 
-/** The options of `define.jobs` besides `schema`. The handler gets a `T`. */
+/** The options of `define.jobs` other than `schema`. The handler gets a `T`. */
 export interface JobDataOptions<T> extends DefinedJobsOptions {
   /**
-   * Returns the queue that gets a {@linkcode FailedJob} for each job that fails for good, but not for a cancelled one. It
+   * Returns the queue that gets a {@linkcode FailedJob} for each job that fails permanently, but not for a cancelled one. It
    * is a function, because the file of that queue may load later.
    */
   // `add` is a method, so that the options of any queue fit `Parameters<typeof define.jobs>`, and the reverse.

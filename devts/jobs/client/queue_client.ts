@@ -24,7 +24,7 @@ export class QueueClient {
   readonly #scope: Scope;
   readonly #queues: InternalObjects<Queue>;
   readonly #rules: QueueRules;
-  /** The node of the owner; `null` until the watch has started. */
+  /** The owner that has answered the watch, or `null`. Unlike `ownerOf`, it changes together with the options in `follow`. */
   #owner: string | null = null;
   #hasGroupSchedule = false;
   /** The last warning about the options of the owner; `null` if there was no cause. */

@@ -81,7 +81,7 @@ export function replaceAmbient(loop: EventLoop): Disposable {
     }
   }
   route(promises, "setTimeout", sleep);
-  // It also fires after a crash, as devts resets state of the whole process with it.
+  // An immediate also fires after a crash, as devts uses one to reset process-wide state.
   route(
     globalThis,
     "setImmediate",

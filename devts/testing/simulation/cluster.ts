@@ -19,7 +19,7 @@ import type { AnyOptions } from "./types.ts";
 /** Time for which a draining server waits for its requests, and then for its other work, in ms. */
 const [REQUESTS, DRAIN] = [5_000, 10_000];
 
-/** What a cluster needs of its run. */
+/** The run, as its cluster uses it. */
 export interface Director {
   readonly options: AnyOptions;
   readonly loop: EventLoop;
@@ -162,7 +162,7 @@ export class Cluster implements Surroundings {
     const options: VirtualMachineOptions & ObservedMachine = {
       start,
       connectionError: ConnectionError,
-      // A machine that another one starts has its first event within the event of that one.
+      // If one machine starts another, the first event of the new one is nested in the current event.
       onEvent: () => loop.place ??= place() ?? null,
     };
     return this.network.machine(id, options);

@@ -154,7 +154,7 @@ export class Database {
   }
 }
 
-/** Makes a moment of a statement that changes a table of the application. */
+/** Records a moment if a statement changes a table of the application. */
 function noteWrite(client: Client, [sql, given]: readonly unknown[]): void {
   const [verb] = /^(?:insert|update|delete)/i.exec(String(sql).trim()) ?? [];
   if (!verb || /\bdevts"?\./.test(String(sql))) return;

@@ -1,4 +1,4 @@
-/** {@linkcode simulateApp} has found a mistake. The message tells what has happened, and `cause` is what was thrown. */
+/** {@linkcode simulateApp} has found a mistake. The message describes what has happened, and `cause` is what was thrown. */
 export class SimulationError extends Error {
   /** The name of this class. */
   override readonly name = "SimulationError";

@@ -1,6 +1,6 @@
 /**
  * Runs the events of a simulation. Each event belongs to one machine, and all its microtasks end before the next event.
- * So one variable tells whose code runs.
+ * So one variable identifies the machine whose code runs.
  *
  * Events run in batches of immediates, and no runtime completes I/O within a batch. Code of the application that runs
  * between two batches has therefore waited for something real.
@@ -46,10 +46,10 @@ export async function expectRealTimers(): Promise<void> {
   );
 }
 
-/** What the code of a dead process gets from a synchronous use of `env`. */
+/** The error that a dead process gets from a synchronous use of `env`. */
 export class ProcessDied extends Error {}
 
-/** What the loop needs of a run. */
+/** The run, as the loop uses it. */
 export interface Run {
   readonly clock: VirtualClock;
   readonly hasEnded: boolean;

@@ -1,4 +1,4 @@
-/** Does to a cluster what a plan says. */
+/** Injects the faults of a plan into a cluster. */
 import type { Clients } from "./clients.ts";
 import type { Cluster } from "./cluster.ts";
 import { on } from "./event_loop.ts";
@@ -20,7 +20,7 @@ export async function inflict(
   const { outside, network, journal, options } = cluster;
   const long = `for ${(time / 1_000).toFixed(1)} s`;
   const how = variant < 0.5 ? "links" : "silence";
-  const tell = (who: string, what: string, lasts = 0): void =>
+  const record = (who: string, what: string, lasts = 0): void =>
     journal.note(who, {
       kind: "fault",
       text: `${what}, just as ${moment}`,
@@ -35,21 +35,21 @@ export async function inflict(
 
   switch (kind) {
     case "crash":
-      tell(
+      record(
         id,
         `${variant < 0.5 ? "crashes" : "loses its power"} ${long}`,
         time,
       );
       return cluster.restart(server, time, how);
     case "blackout":
-      tell(ALL, `lose their power ${long}`, time);
+      record(ALL, `lose their power ${long}`, time);
       return restartAll(time);
     case "pause":
-      tell(id, `is suspended ${long}`, time);
+      record(id, `is suspended ${long}`, time);
       machine.stall(time);
       return on(outside, time);
     case "partition": {
-      tell(id, `is cut off ${long}`, time);
+      record(id, `is cut off ${long}`, time);
       const others = cluster.ids.filter((other) => other !== id);
       network.partition([id], others, how);
       if (variant > 0.25) cluster.cutOff.push(id);
@@ -59,19 +59,19 @@ export async function inflict(
     }
     case "clock": {
       const offset = Math.round(60 * variant - 30) || 1;
-      tell(id, `gets a clock that is off by ${offset} s`);
+      record(id, `gets a clock that is off by ${offset} s`);
       return machine.setClock({ offset: 1_000 * offset });
     }
     case "deploy":
-      tell(id, "begins a rolling deploy");
+      record(id, "begins a rolling deploy");
       return deploy(options.next);
     case "rollback":
-      tell(id, "begins a rolling deploy, which is then rolled back");
+      record(id, "begins a rolling deploy, which is then rolled back");
       await deploy(options.next);
       await on(outside, time);
       return deploy(options.setup);
     case "restore": {
-      tell(ALL, "have their disks copied");
+      record(ALL, "have their disks copied");
       const copies = Array.from(
         cluster.disks,
         ([id, disk]) => [id, disk.copy()] as const,
@@ -84,12 +84,12 @@ export async function inflict(
     }
     // The call itself hangs or fails.
     case "slow":
-      tell(id, `has a call that hangs ${long}`);
+      record(id, `has a call that hangs ${long}`);
       return on(outside, time);
     case "error":
-      return tell(id, "has a call that fails");
+      return record(id, "has a call that fails");
     default:
-      tell("an operator", `does "${kind}"`);
+      record("an operator", `does "${kind}"`);
       await on(outside, 0);
       return WORK.run(undefined, () => options.actions?.[kind]?.(clients));
   }

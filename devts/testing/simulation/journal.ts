@@ -22,9 +22,9 @@ export const CHECK = "check()";
 
 /** Something that happens on a server. A fault waits for its `nth` occurrence. */
 export interface Moment {
-  /** Such as `env.pay`, or the name of a queue. */
+  /** The function or the feature, such as `env.pay` or the name of a queue. */
   readonly subject: string;
-  /** Such as `begins`. */
+  /** The event, such as `begins`. */
   readonly verb: string;
   /** `true` if the application has written the subject. */
   readonly isOwn?: boolean;
@@ -38,15 +38,15 @@ export function nameOf({ subject, verb }: Moment): string {
   return `${subject} ${verb}`;
 }
 
-/** What a line of a story says. */
+/** The content of a line of a story. */
 export interface Remark {
   readonly kind: "fault" | "call" | "answer" | "error" | "log" | "work";
   readonly text: string;
-  /** Is equal for the lines that two runs have in common. */
+  /** Identifies the line when two runs are compared. */
   readonly key?: string;
   /** The arguments, ids and results in the text. */
   readonly values?: string;
-  /** For how long a fault takes its servers out, in ms. */
+  /** Time for which a fault makes its servers unavailable, in ms. */
   readonly lasts?: number;
 }
 
@@ -85,7 +85,7 @@ export function brief(...values: unknown[]): string {
   return shortened(values.map(one).join(", "));
 }
 
-/** Returns a text in one short line, without control characters. */
+/** Returns a string in one short line, without control characters. */
 export function shortened(text: string, max: number = MAX_VALUES): string {
   const line = text.slice(0, 2 * max).replace(/[\s\p{Cc}]+/gu, " ");
   return line.length > max ? `${line.slice(0, max).toWellFormed()}…` : line;

@@ -7,7 +7,7 @@ import type { AnyOptions } from "./types.ts";
 /** The verbs of the moments at which a call of `env` can hang or fail. */
 export const [SENT, ANSWERS] = ["is sent", "answers"];
 
-/** The verbs of the moments that follow an effect, the most telling first. */
+/** The verbs of the moments that follow an effect, those that expose the most mistakes first. */
 const EFFECTS = [ANSWERS, "has run", "commits", "returns", "is done", "ends"];
 
 /** Maximum number of faults, and of actions. The first seeds have half as many, so a simple mistake shrinks fast. */

@@ -91,7 +91,7 @@ export function tracing(process: Probed): Middleware {
     within: (trace = NONE, work) =>
       WORK.run({ request: trace === NONE ? "" : trace, title: "a run" }, work),
     resume(trace, name, work, id = "", step, { key, thrownIn } = {}) {
-      // The end of a generated id tells it apart.
+      // The end of a generated id distinguishes it from others.
       const values = shortened(key ?? (id.length > 30 ? id.slice(-6) : id));
       const run = id
         ? `${name}/${values}`
@@ -122,7 +122,7 @@ export function tracing(process: Probed): Middleware {
   return Object.assign({ [TRACER]: tracer }, middleware);
 }
 
-/** Returns a disk that a dead process cannot write. Its moment is that of a commit which nobody knows of yet. */
+/** Returns a disk that a dead process cannot write. It reports a moment between a commit and its acknowledgement. */
 export function probedDisk(disk: Storage, process: Probed): Storage {
   return {
     async open(identity) {

@@ -36,7 +36,7 @@ export async function search(options: AnyOptions): Promise<AppReport> {
   SIMULATION.isRunning = true;
   try {
     await expectRealTimers();
-    // It waits for the start of a PGlite, too.
+    // This query also waits until a PGlite has started.
     await options.database?.query("select");
     using loop = new EventLoop();
     using _ambient = replaceAmbient(loop);
@@ -124,7 +124,7 @@ async function explain(stage: Stage, found: Outcome): Promise<Error> {
     found.fired,
   );
   const { least, healthy } = await shrink(stage, found);
-  // That run has passed before.
+  // The run without faults has passed before. If it fails now, state leaks between runs.
   const hasLeak = seed > 0 && least.fired.length === 0 &&
     (await tryPlan(stage, 0, [])).failure !== null;
   const { failure, journal: { lines, dropped } } = least;

@@ -42,7 +42,7 @@ export class Server implements Probed {
   readonly clock: Clock;
   readonly random: () => number;
   readonly db: SimulatedDatabase | undefined;
-  /** The open requests. It calls them if it exits. */
+  /** A callback for each open request. The process calls them when it exits. */
   readonly requests: Set<() => void> = new Set();
   isAlive = true;
   /** `true` while it takes requests. */

@@ -42,7 +42,7 @@ export async function shrink(stage: Stage, found: Outcome): Promise<Shrunk> {
 function* candidatesFor({ fired, counts }: Outcome): Iterable<Planned[]> {
   if (fired.length < 2) return;
   for (const fault of fired) yield [fault];
-  // Without the last fault, the least changes.
+  // Removing a later fault changes less of the run, so those are tried first.
   for (const fault of fired.toReversed()) {
     yield fired.filter((other) => other !== fault);
   }

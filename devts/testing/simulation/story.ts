@@ -51,10 +51,10 @@ export function storyOf(
   const occurrences = Map.groupBy(related, keyOf);
   const scoreOf = (line: Line, at: number): number => {
     const same = occurrences.get(keyOf(line)) ?? [];
-    // Of many retries, the first three and the last tell all.
+    // Of many retries, it shows only the first three and the last.
     const isRoutine = same.indexOf(line) > 2 && line !== same.at(-1);
     const distance = Math.min(...faults.map((fault) => Math.abs(fault - at)));
-    // Without a suspect, it tells what happened around the faults, or else at the end.
+    // Without a suspect, it shows the lines around the faults, or else at the end.
     if (suspects.size === 0) return faults.length > 0 ? -distance : at;
     return WEIGHTS[line.kind] + (repeated.has(keyOf(line)) ? 1.5 : 0) -
       (isRoutine ? 3 : 0) + 2 / (1 + distance);
@@ -70,7 +70,7 @@ export function storyOf(
     const next = related[at + 1];
     if (chosen.has(line)) rows.push(line);
     else if (typeof last === "number") rows[rows.length - 1] = last + 1;
-    // To mark a single line takes as much room as to show it.
+    // A marker for one omitted line would take as much space as the line.
     else rows.push(!next || chosen.has(next) ? line : 1);
   }
   const missing = lacking.filter(({ request, kind }) =>
@@ -127,7 +127,7 @@ function suspectsOf(
     [...idsIn(line.request), ...wordsIn(line.values ?? "")]
       .filter((word) => named.has(word)).map((word) => ({ word, line }))
   );
-  // A word that few requests have says much.
+  // The fewer requests contain a word, the more it weighs.
   for (const all of Map.groupBy(mentions, ({ word }) => word).values()) {
     suspect(all.map(({ line }) => line), (count) => 20 / count ** 2);
   }
