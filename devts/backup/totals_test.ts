@@ -89,7 +89,7 @@ for (
       file,
       code,
       fault,
-      folder: `../../../devts/${folder}/`,
+      folder: `devts/${folder}/`,
     },
     ["mod.ts"],
     async (mutant) => {
