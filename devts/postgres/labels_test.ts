@@ -349,11 +349,11 @@ Deno.test(
       return steps;
     };
     assertEquals(await stepsOf({ c: 0, d: 0 }, 4), [[25, 5]]);
-    // The limits are checked where a step ends: as on disks, after 2 + 8 entries, and after 32 more.
-    assertEquals(await stepsOf({ a: 0, b: 1 }, 1), [[10, 2], [32, 2], [
-      128,
-      2,
-    ]]);
+    // A longer search starts over with the steps of disks, so that it reaches its limits at the same entries.
+    assertEquals(
+      await stepsOf({ a: 0, b: 1 }, 1),
+      [10, 2, 8, 32, 128].map((size) => [size, 2]),
+    );
   },
 );
 
