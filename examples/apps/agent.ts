@@ -18,8 +18,8 @@ import { createServer } from "node:http";
 import process from "node:process";
 import { setTimeout } from "node:timers/promises";
 import { createNode, exitOnSignal, type Node } from "@devts/devts";
+import { define, DefinedLogObject, mount } from "@devts/devts/define";
 import { gateway, GatewayError } from "@devts/devts/gateway";
-import { LogObject, objects } from "@devts/devts/objects";
 import { postgres } from "@devts/devts/storage/postgres";
 import { sqlite } from "@devts/devts/storage/sqlite";
 import { z } from "zod";
@@ -36,92 +36,98 @@ export type Model = (
   signal: AbortSignal,
 ) => AsyncIterable<string>;
 
+interface Env {
+  readonly model: Model;
+}
+
 /** Number of errors of the model after which an answer ends. */
 const MAX_FAILURES = 3;
 /** Number of the last turns that the model gets. */
 const CONTEXT = 50;
 
-/** Adds the conversations to a node, and returns their gateway. */
-export function agentApi(node: Node, model: Model) {
-  // An event is the next token of the answer, or null at its end.
-  class Conversation extends LogObject<Turn, string | null> {
-    #cancel = new AbortController();
+// An event is the next token of the answer, or null at its end.
+class Conversation extends DefinedLogObject<Turn, Env, string | null> {
+  #cancel = new AbortController();
 
-    ask(text: string): void {
-      if (this.#isAnswering) {
-        throw new GatewayError(409, "Wait for the answer, or cancel it");
+  ask(text: string): void {
+    if (this.#isAnswering) {
+      throw new GatewayError(409, "Wait for the answer, or cancel it");
+    }
+    this.log.append({ role: "user", text });
+    this.store.set("isAnswering", true);
+    this.setAlarm(Date.now()); // unlike a method, an alarm continues on the next server
+  }
+
+  cancel(): void {
+    this.#cancel.abort();
+    if (this.#isAnswering) this.#finish(" (cancelled)");
+  }
+
+  override async onAlarm(): Promise<void> {
+    if (!this.#isAnswering) return;
+    const cancelled = (this.#cancel = new AbortController()).signal;
+    const signal = AbortSignal.any([cancelled, this.drainSignal]);
+    try {
+      const from = Math.max(0, this.log.end - CONTEXT);
+      const entries = this.direct(conversations).read(this.key, {
+        from,
+        follow: false,
+        signal,
+      });
+      const turns = await Array.fromAsync(entries, ({ data }) => data);
+      const tokens = this.env.model(turns, this.onWatch(), signal);
+      for await (const token of tokens) {
+        signal.throwIfAborted();
+        this.store.append("token/", token);
+        this.emit(token); // sent once it is committed, so no page shows a token that is lost
       }
-      this.log.append({ role: "user", text });
-      this.store.set("isAnswering", true);
-      this.setAlarm(Date.now()); // unlike a method, an alarm continues on the next server
-    }
-
-    cancel(): void {
-      this.#cancel.abort();
-      if (this.#isAnswering) this.#finish(" (cancelled)");
-    }
-
-    override async onAlarm(): Promise<void> {
-      if (!this.#isAnswering) return;
-      const cancelled = (this.#cancel = new AbortController()).signal;
-      const signal = AbortSignal.any([cancelled, this.drainSignal]);
-      try {
-        const from = Math.max(0, this.log.end - CONTEXT);
-        const entries = conversations.read(this.key, {
-          from,
-          follow: false,
-          signal,
-        });
-        const turns = await Array.fromAsync(entries, ({ data }) => data);
-        for await (const token of model(turns, this.onWatch(), signal)) {
-          signal.throwIfAborted();
-          this.store.append("token/", token);
-          this.emit(token); // sent once it is committed, so no page shows a token that is lost
-        }
-        signal.throwIfAborted(); // some libraries end the stream without an error
-        this.#finish("");
-      } catch (error) {
-        if (cancelled.aborted) return;
-        if (!signal.aborted && this.#countFailure() >= MAX_FAILURES) {
-          return this.#finish(" (failed)");
-        }
-        throw error; // the alarm is retried: after a pause, or by the next server
+      signal.throwIfAborted(); // some libraries end the stream without an error
+      this.#finish("");
+    } catch (error) {
+      if (cancelled.aborted) return;
+      if (!signal.aborted && this.#countFailure() >= MAX_FAILURES) {
+        return this.#finish(" (failed)");
       }
-    }
-
-    /** Returns the answer so far. */
-    override onWatch(): string {
-      return this.store.list("token/").join("");
-    }
-
-    get #isAnswering(): boolean {
-      return this.store.get("isAnswering") === true;
-    }
-
-    #countFailure(): number {
-      const count = (this.store.get<number>("failures") ?? 0) + 1;
-      this.store.set("failures", count);
-      return count;
-    }
-
-    #finish(note: string): void {
-      this.log.append({ role: "assistant", text: this.onWatch() + note });
-      for (const [name] of this.store.entries("token/")) {
-        this.store.delete(name);
-      }
-      this.store.delete("failures");
-      this.store.delete("isAnswering");
-      this.emit(null);
+      throw error; // the alarm is retried: after a pause, or by the next server
     }
   }
 
-  const conversations = node.use("conversations", objects(Conversation));
+  /** Returns the answer so far. */
+  override onWatch(): string {
+    return this.store.list("token/").join("");
+  }
+
+  get #isAnswering(): boolean {
+    return this.store.get("isAnswering") === true;
+  }
+
+  #countFailure(): number {
+    const count = (this.store.get<number>("failures") ?? 0) + 1;
+    this.store.set("failures", count);
+    return count;
+  }
+
+  #finish(note: string): void {
+    this.log.append({ role: "assistant", text: this.onWatch() + note });
+    for (const [name] of this.store.entries("token/")) {
+      this.store.delete(name);
+    }
+    this.store.delete("failures");
+    this.store.delete("isAnswering");
+    this.emit(null);
+  }
+}
+const conversations = define.objects("conversations", Conversation);
+
+/** Adds the conversations to a node, and returns their gateway. */
+export function agentApi(node: Node, model: Model) {
+  const app = mount(node, { conversations }, { env: { model } });
   return gateway({
     defaults: "1.0",
     authorize: () => "guest", // return the user of the request's session
     objects: {
       conversations: {
-        objects: conversations,
+        objects: app.conversations,
         watch: (user, key) => key === user,
         read: (user, key) => key === user,
         methods: {

@@ -16,7 +16,7 @@
  */
 import process from "node:process";
 import { createNode, exitOnSignal } from "@devts/devts";
-import { jobs } from "@devts/devts/jobs";
+import { define, mount } from "@devts/devts/define";
 import { postgres } from "@devts/devts/storage/postgres";
 import { sqlite } from "@devts/devts/storage/sqlite";
 // @ts-types="@types/express"
@@ -34,6 +34,16 @@ async function send({ to }: Mail, id: string): Promise<string> {
   return `sent ${id} to ${to}`;
 }
 
+const mails = define.jobs("mails", (mail: Mail, { id }) => send(mail, id), {
+  schedules: {
+    report: {
+      cron: "* * * * *",
+      timeZone: "Europe/Berlin",
+      data: { to: "boss", text: "All is well" },
+    },
+  },
+});
+
 const [id = "1", ports = "8000"] = process.argv.slice(2);
 const voters = ["1", "2", "3"];
 const addresses = voters.map((id) => `tcp://127.0.0.1:${+ports + 10 + +id}`);
@@ -43,13 +53,12 @@ const data = url
   : { storage: sqlite(`jobs-${id}.db`), id, voters };
 const node = createNode({ cluster: "mails", defaults: "1.0", ...data });
 exitOnSignal(node);
-const mails = node.use("mails", jobs<Mail, string>());
-mails.work((mail, { id }) => send(mail, id));
+const app = mount(node, { mails });
 
-const app = express();
-app.use(express.urlencoded());
-app.get("/", async (_request, response) => {
-  const failed = await Array.fromAsync(mails.list("failed"));
+const web = express();
+web.use(express.urlencoded());
+web.get("/", async (_request, response) => {
+  const failed = await Array.fromAsync(app.mails.list("failed"));
   const rows = failed.map(({ id, error }) =>
     `<li>${escape(id)}: ${escape(error)} <button name="id" value="${
       escape(id)
@@ -58,18 +67,18 @@ app.get("/", async (_request, response) => {
   response.send(`<!doctype html><title>Mails</title>
     <form action="/mails" method="post"><input name="to" placeholder="To">
     <input name="text" placeholder="Text"><button>Send</button></form>
-    <p>${JSON.stringify(await mails.counts())}
+    <p>${JSON.stringify(await app.mails.counts())}
     <form action="/retry" method="post"><ul>${rows.join("")}</ul></form>`);
 });
-app.post("/mails", async ({ body }, response) => {
+web.post("/mails", async ({ body }, response) => {
   const { id, to = "", text = "" } = body;
-  response.status(202).json(await mails.add({ to, text }, { id }));
+  response.status(202).json(await app.mails.add({ to, text }, { id }));
 });
-app.get("/mails/:id", async ({ params }, response) => {
-  response.json(await mails.get(params.id));
+web.get("/mails/:id", async ({ params }, response) => {
+  response.json(await app.mails.get(params.id));
 });
-app.post("/retry", async ({ body }, response) => {
-  await mails.retry(String(body.id));
+web.post("/retry", async ({ body }, response) => {
+  await app.mails.retry(String(body.id));
   response.redirect("/");
 });
 
@@ -78,8 +87,4 @@ function escape(text: string): string {
 }
 
 await node.start(url ? {} : { listen: addresses[+id - 1], join: addresses });
-app.listen(+ports + +id, "127.0.0.1");
-await mails.schedule("report", "* * * * *", {
-  data: { to: "boss", text: "All is well" },
-  timeZone: "Europe/Berlin",
-});
+web.listen(+ports + +id, "127.0.0.1");

@@ -8,10 +8,10 @@
  *
  * @module
  */
-import { KeyedObject } from "@devts/devts/objects";
+import { define, DefinedObject } from "@devts/devts/define";
 
 /** Keeps the due time of each timer in a row, and sets the alarm to the earliest. */
-export class Order extends KeyedObject {
+class Order extends DefinedObject {
   plan(name: string, delay: number): void {
     this.store.set(`due/${name}`, Date.now() + delay);
     this.setAlarm(Math.min(...this.store.list<number>("due/")));
@@ -29,9 +29,10 @@ export class Order extends KeyedObject {
     }
   }
 }
+export const orders = define.objects("orders", Order);
 
 /** Lists the users who have called `here` in the last 20 s. Call it in the rule `watch` of the gateway. */
-export class Room extends KeyedObject<string[]> {
+class Room extends DefinedObject<unknown, string[]> {
   here(user: string): true {
     const isNew = this.store.get(user) === undefined;
     this.store.set(user, Date.now() + 20_000);
@@ -54,3 +55,4 @@ export class Room extends KeyedObject<string[]> {
     return this.users();
   }
 }
+export const rooms = define.objects("rooms", Room);

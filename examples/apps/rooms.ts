@@ -15,8 +15,8 @@
  */
 import process from "node:process";
 import { createNode, exitOnSignal } from "@devts/devts";
+import { define, DefinedObject, mount } from "@devts/devts/define";
 import { gateway } from "@devts/devts/gateway";
-import { KeyedObject, objects } from "@devts/devts/objects";
 import { sessions } from "@devts/devts/sessions";
 import { postgres } from "@devts/devts/storage/postgres";
 import { sqlite } from "@devts/devts/storage/sqlite";
@@ -38,6 +38,18 @@ chat.onsubmit = (event) => { event.preventDefault(); say.disabled = true;
   room.say(chat.text.value).then(() => chat.reset(), alert).finally(() => say.disabled = false); };
 </script>`;
 
+type Line = { name: string; text: string };
+class Room extends DefinedObject<unknown, Line> {
+  say(name: string, text: string): void {
+    this.store.append("line/", { name, text });
+    this.emit({ name, text });
+  }
+  override onWatch(): Line[] {
+    return this.store.list("line/", { last: 1_000 });
+  }
+}
+const rooms = define.objects("rooms", Room);
+
 const [id = "1", ports = "8000"] = process.argv.slice(2);
 const url = process.env.DATABASE_URL;
 const voters = ["1", "2", "3"];
@@ -47,25 +59,16 @@ const data = url
   : { storage: sqlite(`rooms-${id}.db`), id, voters };
 const node = createNode({ cluster: "chat", defaults: "1.0", ...data });
 exitOnSignal(node);
-
-type Line = { name: string; text: string };
-class Room extends KeyedObject<Line> {
-  say(name: string, text: string): void {
-    this.store.append("line/", { name, text });
-    this.emit({ name, text });
-  }
-  override onWatch(): Line[] {
-    return this.store.list("line/", { last: 1_000 });
-  }
-}
+const app = mount(node, { rooms });
 const logins = node.use("logins", sessions());
+
 const api = gateway({
   defaults: "1.0",
   authorize: ({ headers }) =>
     logins.get(headers.get("cookie")?.match(/\bchat=([\w-]+)/)?.[1] ?? ""),
   objects: {
     rooms: {
-      objects: node.use("rooms", objects(Room)),
+      objects: app.rooms,
       watch: () => true,
       methods: {
         say: {
@@ -76,13 +79,13 @@ const api = gateway({
     },
   },
 });
-const app = express().use("/api", api.node);
-app.get("/:room", (_request, response) => void response.send(PAGE));
-app.post("/:room", express.urlencoded(), async ({ body, path }, response) => {
+const web = express().use("/api", api.node);
+web.get("/:room", (_request, response) => void response.send(PAGE));
+web.post("/:room", express.urlencoded(), async ({ body, path }, response) => {
   const session = crypto.randomUUID(); // first check a password
   await logins.create(session, { id: String(body?.name) }, 86_400_000);
   response.cookie("chat", session, { httpOnly: true }).redirect(303, path);
 });
 
 await node.start(url ? {} : { listen: addresses[+id - 1], join: addresses });
-app.listen(+ports + +id, "127.0.0.1");
+web.listen(+ports + +id, "127.0.0.1");

@@ -30,15 +30,13 @@ import process from "node:process";
 import { createNode, exitOnSignal } from "@devts/devts";
 import { expressSessionStore } from "@devts/devts/adapters/express-session";
 import { rateLimitStore } from "@devts/devts/adapters/rate-limit";
+import { define, DefinedObject, mount } from "@devts/devts/define";
 import { gateway } from "@devts/devts/gateway";
 import { inspect } from "@devts/devts/inspect";
-import { jobs } from "@devts/devts/jobs";
-import { KeyedObject, objects } from "@devts/devts/objects";
 import { rateLimit } from "@devts/devts/rate-limit";
 import { sessions } from "@devts/devts/sessions";
 import { postgres } from "@devts/devts/storage/postgres";
 import { sqlite } from "@devts/devts/storage/sqlite";
-import { topic } from "@devts/devts/topics";
 import { getRequestListener } from "@hono/node-server";
 // @ts-types="@types/express"
 import express, { type Request } from "express";
@@ -60,7 +58,7 @@ interface Item {
 }
 
 /** All that a customer has chosen. Its methods are idempotent. */
-class Cart extends KeyedObject {
+class Cart extends DefinedObject {
   items(): Record<string, Item> {
     return Object.fromEntries(this.store.entries<Item>("item/"));
   }
@@ -78,20 +76,25 @@ class Cart extends KeyedObject {
     }
   }
 }
+const carts = define.objects("carts", Cart);
 
 type OrderData = { customer: string; state: string };
 
 /** The state of one order. */
-class Order extends KeyedObject {
+class Order extends DefinedObject {
   place(customer: string): void {
-    if (!this.store.get("order")) {
-      this.store.set("order", { customer, state: "open" });
-    }
+    if (this.store.get("order")) return;
+    this.store.set("order", { customer, state: "open" });
+    this.publish(mails, { to: customer, text: "Thank you for your order" });
   }
 }
+// Its labels list the orders of a customer, without a table.
+const orders = define.objects("orders", Order, {
+  labels: (store) => store.get<OrderData>("order"),
+});
 
 /** The conversation of a customer with the support. */
-class Room extends KeyedObject<string> {
+class Room extends DefinedObject<unknown, string> {
   say(line: string): void {
     this.store.append("line/", line);
     this.emit(line);
@@ -101,9 +104,23 @@ class Room extends KeyedObject<string> {
     return this.store.list("line/", { last: 100 });
   }
 }
+const rooms = define.objects("rooms", Room);
 
 const Mail = z.object({ to: z.string(), text: z.string().max(10_000) });
+// Call your mail service here. A job can run twice, so pass its id as the idempotency key.
+const mails = define.jobs("mails", ({ to }) => `sent to ${to}`, {
+  schema: Mail,
+  schedules: {
+    report: {
+      cron: "0 7 * * *",
+      timeZone: "Europe/Berlin",
+      data: { to: "owner", text: "Your daily report" },
+    },
+  },
+});
+
 const Review = z.object({ user: z.string(), text: z.string().max(1_000) });
+const reviews = define.topic("reviews", { schema: Review });
 
 const { env } = process;
 const { DATABASE_URL: url, CLUSTER_SECRET: secret, HOST = "127.0.0.1" } = env;
@@ -122,31 +139,19 @@ const node = createNode({
 });
 // At SIGTERM, this finishes requests and jobs, and hands the objects off.
 exitOnSignal(node);
+const app = mount(node, { carts, orders, rooms, mails, reviews });
 const rule = { limit: 20, window: 60_000 };
-const carts = node.use("carts", objects(Cart));
-// Its labels list the orders of a customer, without a table.
-const orders = node.use(
-  "orders",
-  objects(Order, {
-    labels: (store) => store.get<OrderData>("order"),
-  }),
-);
 // With a storage, the limit is strict: not even a crash lets one more login through.
 const logins = node.use("logins", rateLimit({ ...rule, storage }));
 const store = node.use("sessions", sessions());
-const rooms = node.use("rooms", objects(Room));
-const mails = node.use("mails", jobs<z.infer<typeof Mail>, string>());
-// Call your mail service here. A job can run twice, so pass its id as the idempotency key.
-mails.work(({ to }) => `sent to ${to}`);
-const reviews = node.use("reviews", topic({ schema: Review }));
 
 const api = gateway({
   defaults: "1.0",
   authorize: (_, { session }: Request) => session.user,
   objects: {
-    orders: { objects: orders, find: (user) => ({ customer: user }) },
+    orders: { objects: app.orders, find: (user) => ({ customer: user }) },
     rooms: {
-      objects: rooms,
+      objects: app.rooms,
       watch: (user, key) => key === user,
       methods: {
         say: {
@@ -157,11 +162,11 @@ const api = gateway({
     },
   },
   jobs: {
-    mails: { jobs: mails, data: Mail, add: (user, { to }) => to === user },
+    mails: { jobs: app.mails, data: Mail, add: (user, { to }) => to === user },
   },
   topics: {
     reviews: {
-      topic: reviews,
+      topic: app.reviews,
       data: Review,
       publish: (user, review) => review.user === user,
       read: () => true,
@@ -174,25 +179,25 @@ const dashboard = inspect(
   credential ? { credential, allowActions: true } : {},
 );
 
-const app = express();
-if (!isLocal) app.set("trust proxy", 1);
-app.use("/devts", getRequestListener((request) => dashboard(request)));
-app.use(session({
+const web = express();
+if (!isLocal) web.set("trust proxy", 1);
+web.use("/devts", getRequestListener((request) => dashboard(request)));
+web.use(session({
   store: expressSessionStore(store, session.Store),
   secret: env.COOKIE_SECRET ?? "only for this example",
   cookie: { sameSite: "lax", secure: "auto", maxAge: 86_400_000 },
   resave: false,
   saveUninitialized: false,
 }));
-app.use("/api", api.node);
-app.use(express.urlencoded());
+web.use("/api", api.node);
+web.use(express.urlencoded());
 const limit = limiter({
   limit: rule.limit,
   windowMs: rule.window,
   store: rateLimitStore(logins),
   keyGenerator: ({ body }) => String(body?.user),
 });
-app.post("/login", limit, (request, response, next) => {
+web.post("/login", limit, (request, response, next) => {
   // A request that was aborted has no body. An error in the callback below would end the process.
   const user: unknown = request.body?.user;
   if (typeof user !== "string") return void response.sendStatus(400);
@@ -203,33 +208,27 @@ app.post("/login", limit, (request, response, next) => {
     response.sendStatus(204);
   });
 });
-app.use("/cart", ({ session }, response, next) => {
+web.use("/cart", ({ session }, response, next) => {
   if (session.user) next();
   else response.sendStatus(401);
 });
-app.get("/cart", async ({ session }, response) => {
-  response.json(await carts.get(session.user!).items());
+web.get("/cart", async ({ session }, response) => {
+  response.json(await app.carts.get(session.user!).items());
 });
-app.post("/cart", async ({ session, body }, response) => {
-  await carts.get(session.user!).add(String(body.id), String(body.article));
+web.post("/cart", async ({ session, body }, response) => {
+  await app.carts.get(session.user!).add(String(body.id), String(body.article));
   response.sendStatus(204);
 });
-app.post("/cart/order", async ({ session, body }, response) => {
-  const to = session.user!;
-  await carts.get(to).order(String(body.id));
-  // With this id, a repeated request places one order, and sends one mail.
-  const id = JSON.stringify([to, body.id]);
-  await orders.get(id).place(to);
-  await mails.add({ to, text: "Thank you for your order" }, { id });
+web.post("/cart/order", async ({ session, body }, response) => {
+  const user = session.user!;
+  await app.carts.get(user).order(String(body.id));
+  // With this key, a repeated request places one order, and sends one mail.
+  await app.orders.get(JSON.stringify([user, body.id])).place(user);
   response.sendStatus(204);
 });
-app.post("/logout", ({ session }, response, next) => {
+web.post("/logout", ({ session }, response, next) => {
   session.destroy((error) => error ? next(error) : response.sendStatus(204));
 });
 
 await node.start(url ? {} : { listen: addresses[+id - 1], join: addresses });
-await mails.schedule("report", "0 7 * * *", {
-  data: { to: "owner", text: "Your daily report" },
-  timeZone: "Europe/Berlin",
-});
-app.listen(Number(env.PORT ?? +ports + +id), HOST);
+web.listen(Number(env.PORT ?? +ports + +id), HOST);

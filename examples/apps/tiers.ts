@@ -22,12 +22,9 @@
 import { createServer } from "node:http";
 import process from "node:process";
 import { createNode, exitOnSignal } from "@devts/devts";
+import { define, DefinedObject, mount } from "@devts/devts/define";
 import { gateway } from "@devts/devts/gateway";
-import { jobs } from "@devts/devts/jobs";
-import { KeyedObject, objects } from "@devts/devts/objects";
 import { postgres } from "@devts/devts/storage/postgres";
-import { topic } from "@devts/devts/topics";
-import { workflow } from "@devts/devts/workflows";
 import { z } from "zod";
 
 const [tier] = process.argv.slice(2);
@@ -43,7 +40,7 @@ if (tier !== "web" && tier !== "worker" || !DATABASE_URL || !CLUSTER_SECRET) {
 /** Stands for real work, and shows which process does it. */
 const ran = (what: string): void => console.log(`ran ${what}`);
 
-class Cart extends KeyedObject<string> {
+class Cart extends DefinedObject<unknown, string> {
   add(item: string): number {
     ran(`method ${item}`);
     this.store.append("item/", item);
@@ -58,6 +55,19 @@ class Cart extends KeyedObject<string> {
     return this.store.list("item/");
   }
 }
+const carts = define.objects("carts", Cart, { timeout: 10_000 });
+const mails = define.jobs("mails", (to: string) => ran(`job ${to}`));
+const visits = define.topic<string>("visits");
+const statistics = define.consumer(
+  "statistics",
+  () => visits,
+  (path) => ran(`consumer ${path}`),
+);
+const orders = define.workflow("orders", async (step, item: string) => {
+  await step.do("charge", () => ran(`step charge ${item}`));
+  await step.do("ship", () => ran(`step ship ${item}`));
+  return `shipped ${item}`;
+});
 
 const storage = postgres(DATABASE_URL, {
   callOnly: tier === "web",
@@ -71,24 +81,11 @@ const node = createNode({
 });
 exitOnSignal(node, { timeout: 8_000 });
 
-// Both tiers use all features, with the same names and options.
-const carts = node.use("carts", objects(Cart, { timeout: 10_000 }));
-const mails = node.use("mails", jobs<string>());
-const visits = node.use("visits", topic<string>());
-const orders = node.use(
-  "orders",
-  workflow(async (step, item: string) => {
-    await step.do("charge", () => ran(`step charge ${item}`));
-    await step.do("ship", () => ran(`step ship ${item}`));
-    return `shipped ${item}`;
-  }),
-);
+// Both tiers mount all definitions. A node with `callOnly` runs none of their code.
+const app = mount(node, { carts, mails, visits, statistics, orders });
 await node.start(CLUSTER_LISTEN ? { listen: CLUSTER_LISTEN } : {});
 
 if (tier === "worker") {
-  // Handlers run wherever they are registered, also with `callOnly`.
-  mails.work((to) => ran(`job ${to}`));
-  visits.consume("statistics", (path) => ran(`consumer ${path}`));
   console.log("worker is ready");
 } else {
   const data = z.string().max(100);
@@ -97,16 +94,16 @@ if (tier === "worker") {
     authorize: () => "anybody", // check a login here
     objects: {
       carts: {
-        objects: carts,
+        objects: app.carts,
         watch: () => true,
         methods: {
           add: { args: [data], run: (cart, _, item: string) => cart.add(item) },
         },
       },
     },
-    jobs: { mails: { jobs: mails, data, add: () => true } },
-    topics: { visits: { topic: visits, data, publish: () => true } },
-    workflows: { orders: { workflow: orders, data, start: () => true } },
+    jobs: { mails: { jobs: app.mails, data, add: () => true } },
+    topics: { visits: { topic: app.visits, data, publish: () => true } },
+    workflows: { orders: { workflow: app.orders, data, start: () => true } },
   });
   const server = createServer(api.node).listen(+PORT, HOST, () => {
     const address = server.address();

@@ -8,10 +8,14 @@
  *
  * @module
  */
-import { createNode, type Node } from "@devts/devts";
-import { KeyedObject, objects } from "@devts/devts/objects";
+import { createNode } from "@devts/devts";
+import {
+  define as base,
+  DefinedObject,
+  type DefinedStep,
+  mount,
+} from "@devts/devts/define";
 import { memoryStorage } from "@devts/devts/storage";
-import { workflow } from "@devts/devts/workflows";
 
 const DAY = 86_400_000;
 
@@ -24,66 +28,80 @@ export interface Shop {
   refund(user: string): unknown;
   load(file: string): unknown;
   report(loaded: number, failed: number): unknown;
+  /** Books a parcel once for each key. */
+  book(parcel: string, key: string): unknown;
 }
+const define = base.withEnv<Shop>();
 
-export const onboarding = (shop: Shop) =>
-  workflow(async (step, user: string) => {
-    await step.do("mail", () => shop.welcome(user));
+export const onboarding = define.workflow(
+  "onboarding",
+  async (step: DefinedStep<Shop, { acted: void }>, user: string) => {
+    await step.do("mail", ({ env }) => env.welcome(user));
     await step.waitFor("acted", { timeout: 3 * DAY });
-    await step.do("charge", ({ id }) => shop.charge(user, id));
-    await step.do("provision", () => shop.provision(user))
-      .catch(() => step.shielded.do("refund", () => shop.refund(user)));
-  });
+    await step.do("charge", ({ env, id }) => env.charge(user, id));
+    try {
+      await step.do("provision", ({ env }) => env.provision(user));
+    } catch {
+      await step.shielded.do("refund", ({ env }) => env.refund(user));
+    }
+  },
+);
 
-export const imports = (shop: Shop) =>
-  workflow(async (step, files: string[]) => {
-    const parts = files.map((file) => step.do(file, () => shop.load(file)));
-    const ends = await Promise.allSettled(parts);
+export const imports = define.workflow(
+  "imports",
+  async (step, files: string[]) => {
+    const ends = await Promise.allSettled(
+      files.map((file) => step.do(file, ({ env }) => env.load(file))),
+    );
     const failed = ends.filter(({ status }) => status === "rejected").length;
-    await step.do("report", () => shop.report(files.length - failed, failed));
-  }, { concurrency: 50 });
+    const loaded = files.length - failed;
+    await step.do("report", ({ env }) => env.report(loaded, failed));
+  },
+  { concurrency: 50 },
+);
 
 /** Counts the parcels that a user has paid for. */
-export class Account extends KeyedObject {
+class Account extends DefinedObject {
   add(parcels: number): number {
     const sum = (this.store.get<number>("parcels") ?? 0) + parcels;
     this.store.set("parcels", sum);
     return sum;
   }
 }
+export const accounts = define.objects("accounts", Account);
+
+export const parcels = define.workflow(
+  "parcels",
+  async (step: DefinedStep<Shop, { delivered: void }>) => {
+    await step.do("book", ({ env, id }) => env.book(step.runId, id));
+    await step.waitFor("delivered");
+  },
+);
 
 /** Who orders, and the ids of the parcels. */
-export interface Order {
+interface Order {
   readonly user: string;
   readonly ids: readonly string[];
 }
+type OrderStep = DefinedStep<Shop, { approved: void; rejected: void }>;
 
-/** Books a parcel once for each key. */
-export type Book = (parcel: string, key: string) => unknown;
-
-export function useOrders(node: Node, book: Book) {
-  const accounts = node.use("accounts", objects(Account));
-  const parcel = workflow(async (step) => {
-    await step.do("book", ({ id }) => book(step.runId, id));
-    await step.waitFor("delivered");
-  });
-  const parcels = node.use("parcels", parcel);
-  const order = workflow(async (step, { user, ids }: Order) => {
+export const orders = define.workflow(
+  "orders",
+  async (step: OrderStep, { user, ids }: Order) => {
     const vote = await step.waitFor(["approved", "rejected"], { timeout: DAY });
     if (vote?.name !== "approved") return 0;
-    await step.call("pay", accounts.get(user), "add", ids.length);
+    await step.call("pay", accounts.at(user)).add(ids.length);
     const ends = await Promise.allSettled(
       ids.map((id) => step.call(id, parcels, undefined, { id })),
     );
     const lost = ends.filter(({ status }) => status === "rejected").length;
-    await step.shielded.call("refund", accounts.get(user), "add", -lost);
+    await step.shielded.call("refund", accounts.at(user)).add(-lost);
     return ids.length - lost;
-  });
-  return { accounts, parcels, orders: node.use("orders", order) };
-}
+  },
+);
 
 if (import.meta.main) {
-  const shop: Shop = {
+  const env: Shop = {
     welcome: (user) => console.log(`welcomed ${user}`),
     charge: (user, key) => console.log(`charged ${user} with the key ${key}`),
     provision: (user) => console.log(`provisioned ${user}`),
@@ -91,15 +109,16 @@ if (import.meta.main) {
     load: (file) => console.log(`loaded ${file}`),
     report: (loaded, failed) =>
       console.log(`${loaded} loaded, ${failed} failed`),
+    book: (parcel) => console.log(`booked ${parcel}`),
   };
   const storage = memoryStorage(); // on servers: postgres(url)
   const node = createNode({ cluster: "shop", defaults: "1.0", storage });
-  const users = node.use("onboarding", onboarding(shop));
-  const files = node.use("imports", imports(shop));
+  const app = mount(node, { onboarding, imports }, { env });
   await node.start();
-  await users.start("ada", { id: "ada" });
-  await users.send("ada", "acted");
-  await users.result("ada");
-  await files.result(await files.start(["january.csv", "february.csv"]));
+  await app.onboarding.start("ada", { id: "ada" });
+  await app.onboarding.send("ada", "acted");
+  await app.onboarding.result("ada");
+  const id = await app.imports.start(["january.csv", "february.csv"]);
+  await app.imports.result(id);
   await node.close();
 }

@@ -1,14 +1,15 @@
 import { assertEquals } from "@std/assert";
 import { createNode } from "@devts/devts";
+import { mount } from "@devts/devts/define";
 import { gateway } from "@devts/devts/gateway";
-import { objects } from "@devts/devts/objects";
 import { memoryStorage } from "@devts/devts/storage";
 import { testClock } from "@devts/devts/testing";
-import { Order, Room } from "../apps/recipes.ts";
+import { orders, rooms } from "../apps/recipes.ts";
 
 function nodeOf(): ReturnType<typeof createNode> {
   return createNode({
     cluster: "test",
+    defaults: "1.0",
     storage: memoryStorage(),
     logLevel: "none",
   });
@@ -17,7 +18,7 @@ function nodeOf(): ReturnType<typeof createNode> {
 Deno.test("the timers of an order fire in the order of their times", async () => {
   using clock = testClock();
   await using node = nodeOf();
-  const order = node.use("orders", objects(Order)).get("17");
+  const order = mount(node, { orders }).orders.get("17");
   await order.plan("expire", 60_000);
   await order.plan("remind", 30_000);
   await clock.advance(60_000);
@@ -27,20 +28,21 @@ Deno.test("the timers of an order fire in the order of their times", async () =>
 Deno.test("a user is online until 25 s after the last tab has closed", async () => {
   using clock = testClock();
   await using node = nodeOf();
-  const rooms = node.use("rooms", objects(Room));
+  const app = mount(node, { rooms });
   const api = gateway({
+    defaults: "1.0",
     authorize: () => "ada", // your login
     objects: {
       rooms: {
-        objects: rooms,
-        watch: (user, key) => rooms.get(key).here(user),
+        objects: app.rooms,
+        watch: (user, key) => app.rooms.get(key).here(user),
       },
     },
   });
-  await rooms.ready;
+  await app.rooms.ready;
   const tab = await api(new Request("http://test/objects/rooms/lobby/events"));
-  assertEquals(await rooms.get("lobby").users(), ["ada"]);
+  assertEquals(await app.rooms.get("lobby").users(), ["ada"]);
   await tab.body?.cancel();
   await clock.advance(25_000);
-  assertEquals(await rooms.get("lobby").users(), []);
+  assertEquals(await app.rooms.get("lobby").users(), []);
 });

@@ -1,18 +1,14 @@
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertRejects } from "@std/assert";
 import { createNode } from "@devts/devts";
+import { mount } from "@devts/devts/define";
 import { memoryStorage } from "@devts/devts/storage";
 import { testClock } from "@devts/devts/testing";
-import {
-  imports,
-  onboarding,
-  type Shop,
-  useOrders,
-} from "../apps/workflows.ts";
+import * as features from "../apps/workflows.ts";
 
 const HOUR = 3_600_000;
 
-/** Returns a shop that notes what it does. It fails to provision "bob", and to load "7.csv". */
-function shopOf(seen: string[]): Shop {
+/** Returns a shop that notes what it does. It fails to provision "bob", to load "7.csv", and to book "piano". */
+function shopOf(seen: string[]): features.Shop {
   const fail = (): never => {
     throw new Error("HTTP 500");
   };
@@ -24,23 +20,29 @@ function shopOf(seen: string[]): Shop {
     refund: (user) => seen.push(`refund ${user}`),
     load: (file) => file === "7.csv" && fail(),
     report: (loaded, failed) => seen.push(`${loaded} loaded, ${failed} failed`),
+    book: (parcel) => parcel === "piano" && fail(),
   };
 }
 
 function nodeOf(): ReturnType<typeof createNode> {
   const storage = memoryStorage();
-  return createNode({ cluster: "test", storage, logLevel: "error" });
+  return createNode({
+    cluster: "test",
+    defaults: "1.0",
+    storage,
+    logLevel: "error",
+  });
 }
 
 Deno.test("onboarding goes on when a user acts, or after three days, and refunds", async () => {
   using clock = testClock();
   await using node = nodeOf();
   const seen: string[] = [];
-  const users = node.use("onboarding", onboarding(shopOf(seen)));
-  for (const id of ["ada", "bob"]) await users.start(id, { id });
+  const { onboarding } = mount(node, features, { env: shopOf(seen) });
+  for (const id of ["ada", "bob"]) await onboarding.start(id, { id });
   await clock.advance(HOUR);
   assertEquals(seen.splice(0).sort(), ["welcome ada", "welcome bob"]);
-  await users.send("ada", "acted");
+  await onboarding.send("ada", "acted");
   await clock.advance(70 * HOUR);
   assertEquals(seen.splice(0), ["charge ada", "provision ada"]);
   await clock.advance(2 * HOUR);
@@ -51,8 +53,8 @@ Deno.test("an import reports once all its 1,000 files have loaded or failed", as
   using clock = testClock();
   await using node = nodeOf();
   const seen: string[] = [];
-  const files = node.use("imports", imports(shopOf(seen)));
-  await files.start(Array.from({ length: 1_000 }, (_, n) => `${n}.csv`));
+  const { imports } = mount(node, features, { env: shopOf(seen) });
+  await imports.start(Array.from({ length: 1_000 }, (_, n) => `${n}.csv`));
   await clock.advance(HOUR);
   assertEquals(seen, ["999 loaded, 1 failed"]);
 });
@@ -60,8 +62,8 @@ Deno.test("an import reports once all its 1,000 files have loaded or failed", as
 Deno.test("an order ships once it is approved, and refunds the parcels that fail or are cancelled", async () => {
   using clock = testClock();
   await using node = nodeOf();
-  const { accounts, parcels, orders } = useOrders(node, (parcel) => {
-    if (parcel === "piano") throw new Error("too heavy");
+  const { accounts, parcels, orders } = mount(node, features, {
+    env: shopOf([]),
   });
   const ignored = await orders.start({ user: "bob", ids: ["hat"] });
   const id = await orders.start({ user: "ada", ids: ["tea", "cup", "piano"] });
@@ -71,8 +73,25 @@ Deno.test("an order ships once it is approved, and refunds the parcels that fail
   assertEquals(await accounts.get("ada").add(0), 3);
   await parcels.send("tea", "delivered");
   await clock.advance(HOUR);
-  await orders.cancel(id);
+  await parcels.cancel("cup");
   assertEquals(await orders.result(id), 1);
+  assertEquals(await accounts.get("ada").add(0), 1);
+  assertEquals((await parcels.get("cup"))?.state, "cancelled");
+});
+
+Deno.test("a cancelled order cancels its open parcels, and refunds them", async () => {
+  using clock = testClock();
+  await using node = nodeOf();
+  const { accounts, parcels, orders } = mount(node, features, {
+    env: shopOf([]),
+  });
+  const id = await orders.start({ user: "ada", ids: ["tea", "cup"] });
+  await orders.send(id, "approved");
+  await clock.advance(HOUR);
+  await parcels.send("tea", "delivered");
+  await clock.advance(HOUR);
+  await orders.cancel(id);
+  await assertRejects(() => orders.result(id), Error, "was cancelled");
   assertEquals(await accounts.get("ada").add(0), 1);
   assertEquals((await parcels.get("cup"))?.state, "cancelled");
 });
