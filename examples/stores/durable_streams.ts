@@ -20,6 +20,7 @@
 import { Buffer } from "node:buffer";
 import process from "node:process";
 import { createNode, exitOnSignal, type Node } from "@devts/devts";
+import { mount } from "@devts/devts/define";
 import { postgres } from "@devts/devts/storage/postgres";
 import { sqlite } from "@devts/devts/storage/sqlite";
 import { serve } from "@hono/node-server";
@@ -28,8 +29,9 @@ import {
   type Meta,
   mime,
   type Outcome,
+  read,
   StreamGone,
-  useStreams,
+  streams,
 } from "./durable_streams_store.ts";
 
 /** Maximum length of an append, and the length from which a response ends, in bytes. */
@@ -162,10 +164,10 @@ export function durableStreams(
   node: Node,
   wait = 20_000,
 ): (request: Request) => Promise<Response> {
-  const { streams, read } = useStreams(node);
+  const app = mount(node, { streams });
 
   async function metaOf(path: string, touch: boolean, ifGone = 410) {
-    const { status, meta } = await streams.get(path).head(touch);
+    const { status, meta } = await app.streams.get(path).head(touch);
     return meta ?? refuse(status === 410 ? ifGone : status);
   }
 
@@ -174,7 +176,9 @@ export function durableStreams(
     const contents: Content[] = [];
     let length = 0;
     for await (
-      const { content } of from < meta.end ? read(path, meta, from) : []
+      const { content } of from < meta.end
+        ? read(app.streams, path, meta, from)
+        : []
     ) {
       if (!content) break;
       length += Array.isArray(content) ? `${content}`.length : content.length;
@@ -201,7 +205,9 @@ export function durableStreams(
     const both = AbortSignal.any([signal, stop.signal]);
     let { end } = meta;
     try {
-      for await (const { content, isLast } of read(path, meta, end, both)) {
+      for await (
+        const { content, isLast } of read(app.streams, path, meta, end, both)
+      ) {
         const contents = content ? [content] : [];
         end += contents.length;
         yield { contents, end, upToDate: true, closed: isLast };
@@ -230,7 +236,7 @@ export function durableStreams(
     const created = (outcome: Outcome): Response =>
       answer(outcome, { location: outcome.status === 201 && request.url });
     if (!from || !source) {
-      return created(await streams.get(path).create(own, contents));
+      return created(await app.streams.get(path).create(own, contents));
     }
     if (mime(type) !== mime(source.type)) refuse(409);
     const at = positionOf(header("fork-offset") ?? "now", source);
@@ -248,15 +254,15 @@ export function durableStreams(
       fork,
       end: at,
     };
-    const isKept = await streams.get(from).fork(
+    const isKept = await app.streams.get(from).fork(
       source.id,
       path,
       meta,
       contents,
     );
     if (!isKept) refuse(409);
-    await streams.delivered(from);
-    return created(await streams.get(path).compare(meta));
+    await app.streams.delivered(from);
+    return created(await app.streams.get(path).compare(meta));
   }
 
   async function post(request: Request, path: string): Promise<Response> {
@@ -277,7 +283,7 @@ export function durableStreams(
       producer,
       seq: header("stream-seq"),
     };
-    return answer(await streams.get(path).append(append));
+    return answer(await app.streams.get(path).append(append));
   }
 
   async function get(
@@ -342,8 +348,10 @@ export function durableStreams(
       if (method === "PUT") return await put(request, path);
       if (method === "POST") return await post(request, path);
       if (method === "GET") return await get(request, url);
-      if (method === "HEAD") return answer(await streams.get(path).head());
-      if (method === "DELETE") return answer(await streams.get(path).remove());
+      if (method === "HEAD") return answer(await app.streams.get(path).head());
+      if (method === "DELETE") {
+        return answer(await app.streams.get(path).remove());
+      }
       return reply(method === "OPTIONS" ? 204 : 405);
     } catch (error) {
       if (error instanceof Refusal) return reply(error.status);

@@ -12,13 +12,9 @@
  *
  * @module
  */
-import { createNode, type Scope } from "@devts/devts";
-import {
-  topic,
-  TopicError,
-  type TopicOptions,
-  type TopicView,
-} from "@devts/devts/topics";
+import { createNode } from "@devts/devts";
+import { define, mount } from "@devts/devts/define";
+import { type Topic, TopicError, type TopicView } from "@devts/devts/topics";
 import {
   type Arguments,
   NODE_OPTIONS,
@@ -36,12 +32,11 @@ export interface KeyValues {
   update(key: string, change: (old?: string) => string): Promise<string>;
 }
 
-/** Adds the store to a node. Its topic keeps the latest value of each key, so a new server loads little else. */
-export function keyValues(
-  scope: Scope,
-  options: TopicOptions<string> = {},
-): KeyValues {
-  const log = scope.use("log", topic<string>({ ...options, compact: true }));
+// It keeps the latest value of each key, so a new server loads little else.
+export const values = define.topic<string>("values", { compact: true });
+
+/** Returns the store on the handle of a compacted topic. */
+export function keyValues(log: Topic<string | undefined>): KeyValues {
   let opened: Promise<TopicView<string>> | null = null;
 
   /** Resolves to all entries, with every write that has finished. */
@@ -96,7 +91,8 @@ async function main(args: Arguments): Promise<void> {
   const stop = interrupted();
   const file = `${args.values.get("files") ?? "."}/store-${id}.db`;
   const node = createNode({ ...options, ...nodeStorage(file, VOTERS) });
-  const store = node.use("store", keyValues);
+  const app = mount(node, { values });
+  const store = keyValues(app.values);
 
   async function count(): Promise<void> {
     await node.start({ listen, join: entries });

@@ -1,21 +1,22 @@
 import { assert, assertEquals } from "@std/assert";
 import { createNode } from "@devts/devts";
+import { define, mount } from "@devts/devts/define";
 import { memoryStorage } from "@devts/devts/storage";
 import { linearizable, simulateStore } from "@devts/devts/testing";
 import { ARE_USUAL_SEEDS, testSeeds } from "../../tests/harness/seeds.ts";
 import { type Process, start } from "./_process.ts";
-import { type KeyValues, keyValues } from "../stores/topic_store.ts";
+import { type KeyValues, keyValues, values } from "../stores/topic_store.ts";
 
 testSeeds(
   "the store on a topic is linearizable through compaction, partitions, crashes and wrong clocks",
   2,
   async (seed) => {
     const report = await simulateStore<KeyValues>({ nodes: 3, seed }, {
-      start: ({ createNode, storage, ids: voters }) =>
-        createNode().use(
-          "store",
-          (scope) => keyValues(scope, { storage, voters, maxAge: 1_000 }),
-        ),
+      start: ({ createNode, storage, ids: voters }) => {
+        const options = { compact: true, storage, voters, maxAge: 1_000 };
+        const values = define.topic<string>("values", options);
+        return keyValues(mount(createNode(), { values }).values);
+      },
       write: (store, key, value) => store.update(key, () => value),
       read: (store, key) => store.get(key),
       check: linearizable,
@@ -28,7 +29,7 @@ testSeeds(
 
 Deno.test("concurrent updates of the store lose nothing", async () => {
   await using node = createNode({ cluster: "test", storage: memoryStorage() });
-  const store = node.use("store", keyValues);
+  const store = keyValues(mount(node, { values }).values);
   const increment = (): Promise<string> =>
     store.update("visits", (old = "0") => `${+old + 1}`);
   await Promise.all(Array.from({ length: 20 }, increment));
