@@ -70,6 +70,11 @@ class Counter extends DefinedObject<Env> {
     await this.env.work("slow");
     this.add();
   }
+  announce(): void {
+    this.publish(mails, "job");
+    this.publish(sales, "message");
+    this.publish(orders, ["step"]);
+  }
   remind(): void {
     this.setAlarm(this.env.now());
   }
@@ -97,7 +102,7 @@ const orders = define.workflow("orders", async (step, names: string[]) => {
     await step.do(name, ({ env, id }) => env.work(name, id));
   }
   return names;
-}, { keep: MINUTE });
+});
 
 /** Three servers, each with the features that `setup` adds. */
 class Cluster<App> {
@@ -191,8 +196,8 @@ class Cluster<App> {
     return attempt.server;
   }
 
-  /** Crashes a server, or cuts it off from the others and the database. Returns the others. */
-  fail(id: Id, fault: Fault): Id[] {
+  /** Crashes a server, or cuts it off from the others and the database. */
+  fail(id: Id, fault: Fault): void {
     if (fault === "crash") {
       this.#server(id).machine.crash("links");
       this.#database.disconnect(id);
@@ -201,7 +206,6 @@ class Cluster<App> {
       this.#database.cutOff.add(id);
     }
     this.#victim.resolve(id);
-    return othersOf(id);
   }
 
   /** Ends the fault of a server, and lets the cluster recover. */
@@ -316,6 +320,28 @@ for (const fault of FAULTS) {
   });
 }
 
+Deno.test("a partition that no node notices only delays events and requests", async () => {
+  const cluster = await Cluster.start(withHandler);
+  cluster.fail("b", "partition");
+  await cluster.wait(cluster.on("a").send("b", "note", "event"));
+  const reply = cluster.on("a").request("b", "note", "request");
+  await cluster.clock.pass(3_000);
+  assertEquals(cluster.attempts.length, 0);
+  await cluster.recover("b");
+  await reply;
+  assertEquals(cluster.attempts.map(({ name }) => name), ["event", "request"]);
+});
+
+Deno.test("deliver skips a node that has already been declared failed", async () => {
+  const cluster = await Cluster.start(withHandler);
+  cluster.fail("b", "partition");
+  await cluster.clock.pass(MINUTE);
+  const { missing } = await cluster.wait(cluster.on("a").deliver("note", "k"));
+  await cluster.recover("b");
+  assertEquals(missing, []);
+  assertEquals(cluster.attempts.map(({ server }) => server), ["c"]);
+});
+
 Deno.test("deliver retries after a crash of the receiver, but not of the sender", async () => {
   for (const victim of ["a", "b"] as const) {
     const cluster = await Cluster.start(withHandler);
@@ -364,6 +390,32 @@ testFaults(
         () => cluster.wait(cluster.on(owner).count()),
         TimeoutError,
       );
+    }
+  },
+);
+
+testFaults(
+  "a method publishes once to a queue, a topic and a run",
+  async (fault, kind) => {
+    // The fault hits before the commit, while the items are on their way, and after that.
+    for (const delay of [0, 10, 20, 30, 40, 60, 100]) {
+      const cluster = await Cluster.start(
+        (node, env) =>
+          mount(node, { counters, mails, sales, report, orders }, { env })
+            .counters.get("k"),
+        kind,
+      );
+      const owner = await cluster.wait(cluster.on("a").owner());
+      const announced = cluster.on(othersOf(owner)[0]).announce();
+      await cluster.clock.pass(delay);
+      cluster.fail(owner, fault);
+      await cluster.wait(announced);
+      await cluster.clock.pass(MINUTE);
+      // A handler may repeat, but a second item would have another identity.
+      const names = new Map(
+        cluster.attempts.map(({ identity, name }) => [identity, name]),
+      );
+      assertEquals([...names.values()].sort(), ["job", "message", "step"]);
     }
   },
 );
@@ -476,7 +528,7 @@ testFaults(
 );
 
 testFaults(
-  "another server continues a run, and repeats no committed step",
+  "another server continues a run after its committed steps, with the same identity",
   async (fault, kind) => {
     for (const victim of IDS) {
       const cluster = await Cluster.start(

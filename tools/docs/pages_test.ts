@@ -105,6 +105,45 @@ Deno.test("the README of a package names existing files", async () => {
   assertEquals(missing, []);
 });
 
+/** Returns the cells of each row of those tables of a page whose head has one of some columns. */
+async function rowsOf(
+  path: string,
+  ...columns: readonly string[]
+): Promise<string[][]> {
+  const tables = (await textOf(new URL(path, ROOT))).match(/(?:^\|.*\n)+/gm) ??
+    [];
+  return tables.flatMap((table) => {
+    const [head = [], , ...rows] = table.trim().split("\n")
+      .map((line) => line.split("|").slice(1, -1).map((cell) => cell.trim()));
+    return columns.some((name) => head.includes(name)) ? rows : [];
+  });
+}
+
+Deno.test("tests/README.md names an existing test for each guarantee of the manual", async () => {
+  const promised = [
+    ...await rowsOf(
+      "docs/guarantees.md",
+      "to reach",
+      "remembers the id",
+      "guarantee",
+    ),
+    ...await rowsOf("docs/how-it-works.md", "it takes effect"),
+  ].map(([first = ""]) => first.replaceAll(/\[([^\]]*)\]\([^)]*\)/g, "$1"));
+  assert(promised.length > 20, `${promised.length} guarantees were found`);
+  const rows = await rowsOf("tests/README.md", "claim");
+  // A row without a first cell adds a test to the one above.
+  const tested = rows.flatMap(([first]) => first ? [first] : []);
+  assertEquals(tested.sort(), promised.sort());
+  const missing: string[] = [];
+  for (const [, , link = "", code = ""] of rows) {
+    const [, path = ""] = /\((.+)\)/.exec(link) ?? [];
+    const source = await Deno.readTextFile(new URL(`tests/${path}`, ROOT));
+    const name = code.slice(1, -1);
+    if (!name || !source.includes(name)) missing.push(`${path}: ${name}`);
+  }
+  assertEquals(missing, []);
+});
+
 /** The part of the output of `deno doc --json` that these tests read. */
 const Member = z.object({
   name: z.string(),
