@@ -208,6 +208,14 @@ class Cluster<App> {
     this.#victim.resolve(id);
   }
 
+  /** Fails the server of the slow handler in turn 0, and one of the others in turns 1 and 2. Returns that server. */
+  async failDuringWork(turn: number, fault: Fault): Promise<Id> {
+    const worker = await this.slowServer();
+    const victim = othersOf(worker)[turn - 1] ?? worker;
+    this.fail(victim, fault);
+    return victim;
+  }
+
   /** Ends the fault of a server, and lets the cluster recover. */
   async recover(id: Id): Promise<void> {
     const { machine } = this.#server(id);
@@ -280,7 +288,8 @@ for (const fault of FAULTS) {
       timeout: 5 * MINUTE,
     });
     cluster.fail(await cluster.slowServer(), fault);
-    await assertRejects(() => cluster.wait(reply), RequestError);
+    const error = await assertRejects(() => cluster.wait(reply), RequestError);
+    assertEquals(error.reason, "lost");
     await cluster.recover("b");
     assertEquals(cluster.attempts.length, 1);
   });
@@ -372,7 +381,7 @@ testFaults(
   "a call of an object waits for the failover, and takes effect once",
   async (fault, kind) => {
     // The fault hits before the commit, between the commit and the reply, and after that.
-    for (const delay of [0, 3, 6, 9, 12, 50]) {
+    for (const delay of [0, 3, 5, 7, 9, 11, 13, 50]) {
       const cluster = await Cluster.start(
         (node, env) => mount(node, { counters }, { env }).counters.get("k"),
         kind,
@@ -480,14 +489,13 @@ testFaults(
 testFaults(
   "another worker retries a job, with the same identity",
   async (fault, kind) => {
-    for (const victim of IDS) {
+    for (const turn of IDS.keys()) {
       const cluster = await Cluster.start(
         (node, env) => mount(node, { mails }, { env }).mails,
         kind,
       );
       const id = await cluster.wait(cluster.on("a").add("slow"));
-      await cluster.slowServer();
-      cluster.fail(victim, fault);
+      const victim = await cluster.failDuringWork(turn, fault);
       const queue = cluster.on(othersOf(victim)[0]);
       assertEquals(await cluster.wait(queue.result(id)), "slow");
       await cluster.wait(queue.result(await cluster.wait(queue.add("next"))));
@@ -504,7 +512,7 @@ testFaults(
 testFaults(
   "another worker continues a topic in order, with the same identity",
   async (fault, kind) => {
-    for (const victim of IDS) {
+    for (const turn of IDS.keys()) {
       const cluster = await Cluster.start(
         (node, env) => mount(node, { sales, report }, { env }).sales,
         kind,
@@ -512,8 +520,7 @@ testFaults(
       const publish = (id: Id, name: string): Promise<number> =>
         cluster.wait(cluster.on(id).publish(name, { key: "k", id: name }));
       for (const name of ["slow", "second"]) await publish("a", name);
-      await cluster.slowServer();
-      cluster.fail(victim, fault);
+      const victim = await cluster.failDuringWork(turn, fault);
       const [other] = othersOf(victim);
       assertEquals([
         await publish(other, "second"),
@@ -530,15 +537,14 @@ testFaults(
 testFaults(
   "another server continues a run after its committed steps, with the same identity",
   async (fault, kind) => {
-    for (const victim of IDS) {
+    for (const turn of IDS.keys()) {
       const cluster = await Cluster.start(
         (node, env) => mount(node, { orders }, { env }).orders,
         kind,
       );
       const steps = ["first", "slow", "last"];
-      const id = await cluster.wait(cluster.on("a").start(steps));
-      await cluster.slowServer();
-      cluster.fail(victim, fault);
+      const id = await cluster.wait(cluster.on("a").start(steps, { id: "k" }));
+      const victim = await cluster.failDuringWork(turn, fault);
       assertEquals(
         await cluster.wait(cluster.on(othersOf(victim)[0]).result(id)),
         steps,
