@@ -410,21 +410,24 @@ testFaults(
     for (const delay of [0, 10, 20, 30, 40, 60, 100]) {
       const cluster = await Cluster.start(
         (node, env) =>
-          mount(node, { counters, mails, sales, report, orders }, { env })
-            .counters.get("k"),
+          mount(node, { counters, mails, sales, report, orders }, { env }),
         kind,
       );
-      const owner = await cluster.wait(cluster.on("a").owner());
-      const announced = cluster.on(othersOf(owner)[0]).announce();
+      const owner = await cluster.wait(
+        cluster.on("a").counters.get("k").owner(),
+      );
+      const app = cluster.on(othersOf(owner)[0]);
+      const announced = app.counters.get("k").announce();
       await cluster.clock.pass(delay);
       cluster.fail(owner, fault);
       await cluster.wait(announced);
       await cluster.clock.pass(MINUTE);
-      // A handler may repeat, but a second item would have another identity.
+      // A handler may repeat, with the same identity.
       const names = new Map(
         cluster.attempts.map(({ identity, name }) => [identity, name]),
       );
       assertEquals([...names.values()].sort(), ["job", "message", "step"]);
+      assertEquals(await cluster.wait(app.sales.publish("next")), 1);
     }
   },
 );
