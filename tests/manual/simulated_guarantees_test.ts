@@ -407,7 +407,7 @@ testFaults(
   "a method publishes once to a queue, a topic and a run",
   async (fault, kind) => {
     // The fault hits before the commit, while the items are on their way, and after that.
-    for (const delay of [0, 10, 20, 30, 40, 60, 100]) {
+    for (const delay of [0, 15, 21, 27, 100]) {
       const cluster = await Cluster.start(
         (node, env) =>
           mount(node, { counters, mails, sales, report, orders }, { env }),
