@@ -294,12 +294,14 @@ function redirectPage(Rows = SqliteRows): void {
     using database = new DatabaseSync(path);
     const table = new Rows(database, "t");
     for (const [n, text] of KEYS.entries()) {
+      const key = encoder.encode(text);
       const after = encoder.encode(KEYS[n - 1] ?? "");
-      try {
-        const [row] = table.list({ after, limit: 1 });
-        assertEquals(row?.key, encoder.encode(text));
-      } catch (error) {
-        if (!explain(error).damage) throw error;
+      for (const range of [{ after, limit: 1 }, { prefix: key, after: null }]) {
+        try {
+          assertEquals(table.list(range)[0]?.key, key);
+        } catch (error) {
+          if (!explain(error).damage) throw error;
+        }
       }
     }
   }
