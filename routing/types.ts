@@ -80,7 +80,7 @@ export type LeaveReason = "left" | "failed" | "restarted";
  *
  * - It never throws because of a packet. It drops and counts invalid ones.
  * - It does not modify payloads and packets, but may keep views of them.
- * - Each payload arrives once, and those of one node in order. A new link changes neither,
+ * - Each payload arrives once, and those of one node and lane in order. A new link changes neither,
  *   although later packets may then overtake those on the old route.
  */
 export interface Router {

@@ -137,7 +137,7 @@ export interface JobsOptions extends ObjectsOptions {
 
 /** Options of {@linkcode Jobs.add}. */
 export interface AddOptions {
-  /** Id of the job. No second job gets it until `keep` after the end of the first. That one is then replaced, even if it has failed. */
+  /** Id of the job. No second job gets it until `keep` after the end of the first, unless that is deleted sooner. The first is then replaced, even if it has failed. */
   readonly id?: string;
   /**
    * Replaces the job with this `id`, in any state: for a debounce, or to move a reminder. A running attempt

@@ -129,7 +129,7 @@ export interface Head extends Origin {
   readonly wasCancelled?: true | undefined;
   /** `true` if a job or a child run has failed. That needs a verdict, and may have children of its own left. */
   readonly hasFailedChild?: true | undefined;
-  /** `true` if its children are cancelled, and one that has failed, or may just do so, must still learn of its expiry. */
+  /** `true` if its children are cancelled, and one that has failed, or may still fail, must learn when this run expires. */
   readonly mayLeaveOrphans?: true | undefined;
   /** `true` from a cancel that lasts, also of an ancestor, until a retry. Nobody has a use for its unshielded jobs. */
   readonly isWithdrawn?: true | undefined;

@@ -4,6 +4,7 @@
  * A reader waits only after a read, so the head knows its node. A new head does not know the readers of the one before.
  * Its first new end goes to all nodes, and makes each of them read again.
  */
+import type { NodeChoice } from "@devts/node/objects/internal";
 import type { Scope } from "@devts/node";
 import { runsAtLeast } from "@devts/node/internal";
 import type { Woken } from "./group.ts";
@@ -32,7 +33,7 @@ export class Listeners {
   choose(
     wake: readonly Woken[] | null,
     hasNewEnd: boolean,
-  ): (node: string) => boolean {
+  ): NodeChoice {
     const isNew = this.#isNew;
     if (hasNewEnd) this.#isNew = false;
     if (isNew || !wake) return () => true;

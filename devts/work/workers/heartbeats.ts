@@ -184,7 +184,7 @@ class SharedHeartbeats {
     const internals = internalsOf(this.#scope);
     const isLinked = internals.node.isLinkedByRouter ||
       internals.node.hasLink(id);
-    // The check of the release: servers of 0.7.0 do not verify the reports of others. Delete in 0.9.0.
+    // Servers of 0.7.0 do not verify the reports of others. Delete in 0.9.0: the call of `runsAtLeast`.
     return !internals.isGuest(id) &&
       !(isLinked && runsAtLeast(this.#scope, id, "0.8.0"));
   }

@@ -49,7 +49,7 @@ export class LossCounter {
   countServer({ state }: Head): boolean {
     const { wallClock, random } = this.#run.context.scope;
     const { count, pausedUntil } = this.#losses;
-    // This server takes the place of one that is not lost. A suspect must be able to pause if it is.
+    // The former owner still executes steps, so it is not lost. A suspect run waits for them, as their loss must pause it.
     if (this.#remote.size > 0) {
       if (count < FREE_LOSSES) this.#set({ count });
       else this.#run.plan(state, wallClock() + REMOTE_CHECK);

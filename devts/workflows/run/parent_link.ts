@@ -37,7 +37,7 @@ export class ParentLink {
     this.#child = child;
   }
 
-  /** Takes a request of a step. Only the step that has started this run can change it. */
+  /** Takes a request of a step. Only the step that has started this run can change it, or that step of a restarted parent. */
   take(request: ChildRequest<Uint8Array>): void {
     if (request.op === "start") return this.#start(request);
     const { op, id: step, replyTo } = request;

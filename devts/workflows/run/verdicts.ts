@@ -80,7 +80,7 @@ export class Verdicts {
     for (const [key, row] of this.#run.store.entries<StepRow>(STEP)) {
       if (!mayOrphan(row)) continue;
       const { kind, address, retryAt } = row.child;
-      // The cancel of a job promises it this verdict. The queue or the workflow of another child may have been retired.
+      // A cancelled job waits for this verdict. Other children get it only if their feature is still mounted.
       const isOwed = kind === "job" && isAwaited(row) && retryAt === undefined;
       if (isOwed || senderOf(this.#run.context.scope, address)) {
         this.#send(key, row.child, "unhandled", { isGone: true });

@@ -4,9 +4,11 @@ import type { ObjectLog } from "../log/object_log.ts";
 import type { Log } from "../log/types.ts";
 import type { Item } from "../outbox/addresses.ts";
 import type { AbstractPublisher, Publisher } from "../outbox/types.ts";
-import type { NodeChoice } from "../owner/commits.ts";
 import type { Store } from "../owner/store/key_store.ts";
 import type { Segments } from "../owner/store/segments.ts";
+
+/** Returns true if the watchers on a node get an event. */
+export type NodeChoice = (node: string) => boolean;
 
 /** Work for {@linkcode KeyedObject.exclusive} that says whether it is still needed once its caller has given up. */
 export interface ExclusiveWork<T> {

@@ -48,7 +48,8 @@ import {
 import { VALUE } from "../wire/call_messages.ts";
 import type { NameOf } from "../api/counters.ts";
 import type { Exchange, ExchangeEvents } from "../peers/exchange.ts";
-import type { NodeChoice, ObjectEvent, Recipients } from "../owner/commits.ts";
+import type { NodeChoice } from "../api/keyed_object.ts";
+import type { ObjectEvent, Recipients } from "../owner/commits.ts";
 import { CHECK, EventCounts, NOTHING } from "./event_counts.ts";
 import type { OwnerMonitor } from "./owner_monitor.ts";
 import type { Position, PositionHandler } from "./watch_source.ts";

@@ -28,6 +28,7 @@
  * So does a call or an item that the object sends, which waits for `committed()`.
  */
 import type { Clock } from "@devts/routing";
+import type { NodeChoice } from "../api/keyed_object.ts";
 import type { KeyReplication } from "../replication/key_replication.ts";
 import { movedOr, OutageError, type Quorum } from "../replication/quorum.ts";
 import type { Reply } from "../wire/call_messages.ts";
@@ -37,8 +38,6 @@ import type { UndoLog } from "./store/undo_log.ts";
 /** Interval at which calls that wait for a commit check whether it can still come, in ms. */
 const MAJORITY_CHECK = 500;
 
-/** Returns true if the watchers on a node get an event. */
-export type NodeChoice = (node: string) => boolean;
 /** The nodes that get an event, each with its number among the events of the key for that node. */
 export type Recipients = readonly (readonly [node: string, n: number])[];
 /** An event that waits for its commit. */

@@ -9,13 +9,14 @@
  *   unsealed ─────────────────► promised ──────────────────────────────────► superseded
  * ```
  *
- * Only a promised epoch may read or get a lease.
+ * An unsealed epoch can be superseded, too. An owner may read or get a lease only with a promised epoch.
  *
  * A change of a promised epoch is old, next or behind: see {@linkcode Fit}. Only a next one is applied, once all its
  * pieces have arrived. It takes effect in memory at once, and its rows join the next commit to the disk. If that commit
- * fails, the cached heads are dropped, and each promise is stored again with its next use.
+ * fails, the cached heads are dropped, and each promise is stored again with its next `seal` or `write`.
  *
- * - **Promises never fall**, even at a restart. So `seal` and `write` agree only once their rows are on the disk.
+ * - **Promises never fall**, even at a restart. So `seal` and the last piece of a `write` agree only once their rows are
+ *   on the disk.
  * - **The version of a key only rises**, until `forget` or `drop` deletes the key.
  * - **A read with an epoch waits for the last commit**, as rows that are not on the disk may be lost.
  * - **A seal waits for the leases of earlier owners**, unless the last one has stopped. `confirm` and `write` grant a
