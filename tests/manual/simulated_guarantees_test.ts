@@ -2,6 +2,7 @@
 import {
   DeliveryError,
   Node,
+  nodeParts,
   RequestError,
   StreamError,
   type StreamTypes,
@@ -21,7 +22,6 @@ import { databaseStorage } from "@devts/node/internal";
 import { Disk } from "@devts/node/testing/internal";
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import type * as Y from "yjs";
-import { nodeParts } from "../../devts/compose/create_node.ts";
 import { MemoryDatabase } from "../../node/database/_memory.ts";
 
 const IDS = ["a", "b", "c"] as const;
@@ -616,6 +616,19 @@ Deno.test("the id of a job is taken until keep after its end, even if it has fai
     await cluster.clock.pass(1_000);
     assertEquals(cluster.attempts.map(({ name }) => name), [name, "late"]);
   }
+});
+
+Deno.test("a job that is deleted before keep frees its id", async () => {
+  const options = { attempts: 1, keep: HOUR, keepFailed: MINUTE };
+  const mails = define.jobs("mails", handle, options);
+  const cluster = await Cluster.start((node, env) =>
+    mount(node, { mails }, { env }).mails
+  );
+  await cluster.wait(cluster.on("a").add("bad", { id: "k" }));
+  await cluster.clock.pass(3 * MINUTE);
+  await cluster.wait(cluster.on("a").add("again", { id: "k" }));
+  await cluster.clock.pass(1_000);
+  assertEquals(cluster.attempts.map(({ name }) => name), ["bad", "again"]);
 });
 
 Deno.test("a message that keeps throwing has no last attempt, and blocks only its ordering key", async () => {
