@@ -135,6 +135,7 @@ const LEFT_OUT: Readonly<Record<string, string>> = {
   "node/testing_test.ts": "tests the simulator",
   "node/tests/simulated_test.ts": "fixed scenarios",
   "routing/sim/simulate_test.ts": "tests the simulator",
+  "tests/manual/simulated_guarantees_test.ts": "fixed scenarios",
   "tests/network/nats_test.ts": "real servers",
 };
 
