@@ -102,7 +102,7 @@ Deno.test({
             "--file",
             "events/web.ts",
           );
-          await sender.line(/^sent web.ts/);
+          await sender.line(/^sent events\/web.ts/);
           assertEquals((await sender.status).code, 0);
           assertEquals(
             await Deno.readTextFile(`${cwd}/downloads/web.ts`),
