@@ -19,7 +19,7 @@ const UNPUBLISHED = /^(?:bench|examples|tests|tools)\//;
 const DECLARATION =
   /^export (?:async |abstract )?(?:function\*?|class|const|let) (\w+)/gm;
 const LIST = /^export \{([^}]*)\}/gm;
-/** The module with which the tests of a release plant faults in the text of its implementation. */
+/** The module with which the tests of a release plant faults in the text of its implementation. After 0.7.0, it is in `tests/harness/`. */
 export const MUTANTS = "node/coordination/tests/_mutant.ts";
 /** The error that ends a test at its planted fault, as that quotes the old code. Its scenario has passed by then. */
 export const NO_MUTANT = "The planted faults of a release do not apply";

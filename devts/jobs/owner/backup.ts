@@ -9,7 +9,7 @@ import {
   watchReceipts,
 } from "../../work/outbox/receipt.ts";
 import { type NewJob, rowOf } from "../messages.ts";
-import { isOpen, JOB, QUEUE_KEY } from "../rows.ts";
+import { JOB, keepsId, QUEUE_KEY } from "../rows.ts";
 import { decodeJob } from "./entry.ts";
 import { TOTALS, totalsOf } from "./index_rows.ts";
 
@@ -61,8 +61,7 @@ export function addJobs(
   let number = storedLast(store.bytesOf(LAST), codec);
   for (const [job, now] of items) {
     const bytes = store.bytesOf(JOB + job.id);
-    const before = bytes && decodeJob(codec, bytes);
-    const isTaken = before && (isOpen(before) || before.ended > now - keep);
+    const isTaken = keepsId(bytes && decodeJob(codec, bytes), now - keep);
     if (isTaken && !job.replace) continue;
     store.setBytes(JOB + job.id, codec.encode(rowOf(job, ++number, now)));
   }
