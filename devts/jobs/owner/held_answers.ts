@@ -3,13 +3,14 @@
  * handler still does the work. So the answer waits until the worker reports that the handler has stopped.
  */
 import type { KeyStore, ReplyTo } from "@devts/node/objects/internal";
+import type { ChildAnswer } from "../../work/children.ts";
 import { ANSWER, type AnswerRow } from "../rows.ts";
 import type { TableContext } from "./table.ts";
 
 /** The answers that wait. The attempts that were aborted within one lease bound their number. */
 export class HeldAnswers {
   readonly #store: KeyStore;
-  readonly #send: (row: AnswerRow) => void;
+  readonly #send: (replyTo: ReplyTo, answer: ChildAnswer) => void;
   readonly #context: TableContext;
   /** By the tokens of their steps. `end` is the monotonic time at which one is sent anyway, in ms. */
   readonly #all = new Map<string, AnswerRow & { readonly end: number }>();
@@ -18,7 +19,7 @@ export class HeldAnswers {
   constructor(
     store: KeyStore,
     tokens: readonly string[],
-    send: (row: AnswerRow) => void,
+    send: (replyTo: ReplyTo, answer: ChildAnswer) => void,
     context: TableContext,
   ) {
     this.#store = store;
@@ -32,6 +33,24 @@ export class HeldAnswers {
 
   has([, , token]: ReplyTo): boolean {
     return this.#all.has(token);
+  }
+
+  /** Returns the answer that waits for an attempt. */
+  of(worker: string, id: string, added: number): AnswerRow | undefined {
+    return this.#all.values().find((one) =>
+      one.worker === worker && one.id === id && one.added === added
+    );
+  }
+
+  /** Sends a result instead, as the job has succeeded after all. */
+  succeed(replyTo: ReplyTo, bytes: Uint8Array, notes?: Uint8Array): void {
+    this.#release(replyTo, { kind: "done", value: { bytes, notes } });
+  }
+
+  #release(replyTo: ReplyTo, answer: ChildAnswer): void {
+    this.#all.delete(replyTo[2]);
+    this.#store.delete(ANSWER + replyTo[2]);
+    this.#send(replyTo, answer);
   }
 
   add(row: AnswerRow): void {
@@ -48,15 +67,13 @@ export class HeldAnswers {
   /** Sends those whose handlers have stopped, or whose time is over. Returns the time until the next one is, in ms. */
   release(hasStopped?: (row: AnswerRow) => boolean): number {
     let next = Infinity;
-    for (const [token, row] of this.#all) {
+    for (const row of this.#all.values()) {
       const left = row.end - this.#context.now();
       if (left > 0 && !hasStopped?.(row)) {
         next = Math.min(next, left);
         continue;
       }
-      this.#all.delete(token);
-      this.#store.delete(ANSWER + token);
-      this.#send(row);
+      this.#release(row.replyTo, { kind: row.kind });
     }
     return next;
   }

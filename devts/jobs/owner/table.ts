@@ -254,7 +254,7 @@ export class JobTable {
   /** Stores a job, and takes it from its worker. */
   set(id: string, job: JobRow): void {
     this.#unassign(id);
-    this.overwrite(id, job);
+    this.overwrite(id, job.replaces ? { ...job, replaces: undefined } : job);
   }
 
   /** Stores a job that is new, or whose entry was read. If a worker has the id, the job waits until that attempt is over. */

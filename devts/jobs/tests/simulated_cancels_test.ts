@@ -1,5 +1,5 @@
 /** `awaitCancelled`: when the step of a job that is stopped learns of that. */
-import { assert } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
 import { workflow } from "../../workflows/mod.ts";
 import type { jobsWith } from "../jobs.ts";
 import { DatabaseCluster, TINY } from "./_database_cluster.ts";
@@ -39,7 +39,9 @@ function compensatesAt(
     const { queue, orders } = (await start(true)).feature;
     queue.work((_, job) => {
       id = job.id;
-      return new Promise((resolve) => clock.after(handlerTime, resolve));
+      return new Promise((_, reject) =>
+        clock.after(handlerTime, () => reject(new Error("declined")))
+      );
     });
     await clock.settle(orders.start());
     await clock.passUntil(() => id !== "");
@@ -68,8 +70,8 @@ testRule(
   compensatesAt(60_000, 60_000, "remove"),
   {
     file: "queue.ts",
-    code: " || this.#heldAnswers.has(replyTo)",
-    fault: "",
+    code: "this.#heldAnswers.has(replyTo)",
+    fault: "false",
   },
 );
 testRule(
@@ -79,5 +81,68 @@ testRule(
     file: "held_answers.ts",
     code: "wallClock() - row.since",
     fault: "0",
+  },
+);
+
+/** Cancels a job whose first attempt takes a minute, and checks that its step gets the result. */
+function succeeds(
+  keep: number,
+  by: "its handler" | "a retry",
+): (create: typeof jobsWith) => Promise<void> {
+  return async (create) => {
+    const scene = new DatabaseCluster({ jobsWith: create, sizes: TINY }, {});
+    const { clock } = scene;
+    const { feature: { queue, mails, orders } } = await scene.startWith(
+      false,
+      (scope) => {
+        const options = { awaitCancelled: true, lease: LEASE, keep };
+        const queue = scope.use("pay", create<null, string>(options, TINY));
+        const mails = scope.use("mails", create<string, void>({}, TINY));
+        const orders = scope.use(
+          "orders",
+          workflow((step) => step.call("pay", queue, null).catch(String)),
+        );
+        return { queue, mails, orders };
+      },
+    );
+    let id = "";
+    queue.work(async (_, job) => {
+      const name = id === "" ? "its handler" : "a retry";
+      id = job.id;
+      if (name === "its handler") {
+        await new Promise<void>((resolve) => clock.after(60_000, resolve));
+      }
+      job.publish(mails, name);
+      return name;
+    });
+    const run = await clock.settle(orders.start());
+    await clock.passUntil(() => id !== "");
+    await clock.settle(queue.cancel(id));
+    if (by === "a retry") await clock.settle(queue.retry(id));
+    await clock.pass(120_000);
+    assertEquals(await clock.settle(orders.result(run)), by);
+    assertEquals((await clock.settle(mails.counts())).waiting, 1);
+    const job = await clock.settle(queue.get(id));
+    assertEquals(job?.state, keep > 0 ? "done" : undefined);
+  };
+}
+
+testRule(
+  "a cancelled job whose handler completes is done, and its step resolves",
+  succeeds(LEASE, "its handler"),
+  { file: "queue.ts", code: 'held?.kind !== "cancelled"', fault: "true" },
+);
+testRule("also if the job is not kept", succeeds(0, "its handler"), {
+  file: "queue.ts",
+  code: "this.#heldAnswers.succeed(held.replyTo, result, notes)",
+  fault: "",
+});
+testRule(
+  "so does the step of one that is retried meanwhile",
+  succeeds(LEASE, "a retry"),
+  {
+    file: "queue.ts",
+    code: "if (job?.result)",
+    fault: "if (false)",
   },
 );
