@@ -1,5 +1,5 @@
 /** The routes that add a job, and read it. */
-import { InvalidData } from "../jobs/errors.ts";
+import { InvalidData } from "../work/attempts/errors.ts";
 import { checkGroup, checkJob } from "../jobs/options.ts";
 import { PARSED_BY } from "../work/parsed_by.ts";
 import { demand } from "./access.ts";

@@ -24,6 +24,3 @@ export class JobError extends Error {
     this.id = id;
   }
 }
-
-/** Thrown if the schema of a queue refuses some data. Applications see a `TypeError`. */
-export class InvalidData extends TypeError {}

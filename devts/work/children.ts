@@ -9,7 +9,7 @@
  *   pending ──────────────────────────────────────────────────────────────► handled
  *      │                                                                       ▲
  *      └──────────────────────────────────────► unhandled ─────────────────────┘
- *         the parent fails too, or is removed              it is retried, and goes on
+ *         the parent fails too, or is removed              it is retried
  * ```
  *
  * Only an unhandled failure is retried in bulk, and a handled one raises no alert. If a parent fails and has a parent
@@ -60,7 +60,7 @@ export type ChildRequest<Start> =
     }
     | {
       readonly op: "ask" | "cancel" | Verdict;
-      /** With `unhandled`, the time until which the parent can be retried, in ms since 1970. */
+      /** With a verdict, the time until which the parent may retry the child, in ms since 1970. */
       readonly keepUntil?: number;
       /** With `unhandled`, `true` if the parent, or an ancestor, was removed or has expired. A successor may do the work of its jobs again. */
       readonly isGone?: true;

@@ -56,7 +56,7 @@ export class RunConflictError extends Error {
   }
 }
 
-/** Thrown by `retry` if a child run would start from its beginning, and the option `restart` is off. */
+/** Thrown by `retry` if a child would start from its beginning, and the option `restart` is off. */
 export class ChildRestartError extends Error {
   static {
     brand(this, "ChildRestartError");

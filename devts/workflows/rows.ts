@@ -37,7 +37,7 @@ export const LOSSES = "losses";
 export const STEP = "step/";
 /** Begins the name of a row that marks a step whose failure `retry` has deleted. The name of its row follows. For a `call`, its value can be a round. */
 export const RETRIED = "retried/";
-/** Begins the name of a row with the round and the address of a child run whose step `retry` has reopened. The name of the step's row follows. */
+/** Begins the name of the {@linkcode ChildRow} of a child run whose step `retry` has reopened. The name of the step's row follows. */
 export const EARLIER = "earlier/";
 /** Begins the names of unread messages, and of the ids of all messages, each with the names that have had it. */
 export const MESSAGE = "message/";
@@ -185,6 +185,8 @@ export interface ChildRow extends Child {
   readonly isShielded?: true;
   /** The last verdict on its failure. `pending` marks a failure that came during a cancel, and so is not the error of the step. */
   readonly verdict?: Verdict | "pending";
+  /** The result of a child that was retried alone, after its step had failed and before its run has ended. */
+  readonly lateResult?: StoredValue | undefined;
   /** Time of the next start, if the child had no room. */
   readonly retryAt?: number;
   /** The token of the last start whose child has stopped or failed: see `roundAfter`. */

@@ -128,6 +128,8 @@ export interface ReceiptPage {
 /** The receipts in one database. */
 export interface EffectStore {
   readonly counters: EffectCounters;
+  /** Shortest time for which a receipt stays, in ms. */
+  readonly keep: number;
   /** Runs a transaction. If this rejects while the node runs, the transaction has not committed. */
   run(request: EffectRequest): Promise<EffectAnswer>;
   /**

@@ -10,7 +10,7 @@ import {
 import { checkChoice, checkText } from "../../work/attempts/checks.ts";
 import type { Payloads } from "../../work/attempts/payloads.ts";
 import { checkCron, normalize } from "../cron.ts";
-import { InvalidData } from "../errors.ts";
+import { InvalidData } from "../../work/attempts/errors.ts";
 import { checkGroup, type QueueRules, SCHEDULE_OPTIONS } from "../options.ts";
 import { FAILED_OVERHEAD } from "../owner/on_failed.ts";
 import type { Schedule } from "../rows.ts";

@@ -13,7 +13,7 @@ import { type CallContext, EffectCall } from "./effect_call.ts";
 import { EffectSql, lockOf, textOf } from "./effect_sql.ts";
 import { codeOf } from "../failures.ts";
 import { boolean, integer, nullable, string, tuple } from "../results.ts";
-import { Sweeper } from "./sweeper.ts";
+import { HOUR, Sweeper } from "./sweeper.ts";
 import { Tokens } from "./tokens.ts";
 import { LIBRARIES, transactionOf } from "../transactions.ts";
 
@@ -39,6 +39,7 @@ export class PostgresEffects implements EffectStore {
     onceWaiting: 0,
     onceInterruptions: 0,
   };
+  readonly keep: number;
   readonly #database: Database;
   readonly #calls: CallContext;
   readonly #sweeper: Sweeper;
@@ -52,6 +53,7 @@ export class PostgresEffects implements EffectStore {
   ) {
     this.#database = database;
     this.#sweeper = new Sweeper(database, context, this.counters, keep);
+    this.keep = this.#sweeper.keep * HOUR;
     this.#calls = {
       node: context,
       database,

@@ -75,3 +75,6 @@ export class RepeatHandler extends RetryLater {
       "once() was rolled back, as after a deadlock or a serialization failure, so its handler runs again";
   }
 }
+
+/** Thrown if the schema of a queue refuses some data. Applications see a `TypeError`. */
+export class InvalidData extends TypeError {}

@@ -714,6 +714,77 @@ const RULES: Readonly<Record<string, Rule>> = {
     },
   },
 
+  "a replaced attempt publishes only if its once has committed": {
+    async check(shop) {
+      const { jobs } = shop.parts;
+      const queue = shop.node.use("sales", jobs<string>(PATIENT));
+      const mails = shop.node.use("mails", jobs<string>(PATIENT));
+      const resumed = shop.gate();
+      let begun = 0;
+      queue.work(async (item, { once, publish }) => {
+        begun++;
+        await resumed.passed;
+        if (item !== "draft") {
+          await once(shop.pool, (tx) => shop.sell(tx, item));
+        }
+        publish(mails, item);
+      });
+      for (const id of ["draft", "old"]) await queue.add(id, { id });
+      await eventually(() => begun === 2);
+      for (const data of ["skipped", "new"]) {
+        for (const id of ["draft", "old"]) {
+          await queue.add(`${data}-${id}`, { id, replace: true });
+        }
+      }
+      resumed.open();
+      for (const id of ["draft", "old"]) await queue.result(id);
+      // The items of one queue arrive in order.
+      await queue.add("z");
+      const mailed = async (): Promise<unknown[]> =>
+        (await Array.fromAsync(mails.list("waiting"), ({ data }) => data))
+          .sort();
+      await eventually(async () => (await mailed()).includes("z"));
+      assertEquals((await mailed()).join(" "), "new-draft new-old old z");
+      assertEquals(await shop.sold(), "new-draft new-old old z");
+    },
+    faults: [["mustPublish && items", "false", "jobs", "queue.ts"]],
+  },
+
+  "a retry refuses to add a cancelled job again once its receipt may be gone": {
+    async check(shop) {
+      const queue = shop.node.use("sales", shop.parts.jobs<string>(PATIENT));
+      const flow = shop.node.use(
+        "orders",
+        shop.parts.workflow((step) =>
+          step.call("sell", queue, "a", { timeout: 1 })
+        ),
+      );
+      const id = await flow.start();
+      await assertRejects(() => flow.result(id));
+      const start = Date.now();
+      {
+        using clock = testClock(start + 71 * HOUR);
+        assert(await flow.retry(id, { restart: false }));
+        await eventually(async () => {
+          await clock.advance(1);
+          return (await flow.get(id))?.state === "failed";
+        });
+      }
+      using _clock = testClock(start + 73 * HOUR);
+      await assertRejects(
+        () => flow.retry(id, { restart: false }),
+        Error,
+        "keepReceipts",
+      );
+    },
+    faults: [[
+      "child.round ? summary.started",
+      "false ? 0",
+      "workflow",
+      "history.ts",
+    ]],
+  },
+
   "an old attempt asks whether its work is still open": {
     async check(shop) {
       const queue = shop.node.use("sales", shop.parts.jobs<string>(PATIENT));

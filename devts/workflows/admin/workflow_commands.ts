@@ -4,7 +4,7 @@ import { findServers } from "../../work/servers.ts";
 import type { RetryPlan } from "../client/history.ts";
 import { type Commands, type CommandService, serviceOf } from "./commands.ts";
 
-/** A child run that a retry would start from its beginning. */
+/** A child that a retry would start from its beginning. */
 export interface Restart {
   /** Names the child and the cause, as the start of a sentence that ends with the effect. */
   readonly cause: string;
@@ -36,7 +36,7 @@ export class WorkflowCommands {
   }
 
   /**
-   * Returns the first child run, at any depth, that a retry of a run would restart; `null` if there is none.
+   * Returns the first child, at any depth, that a retry of a run would restart; `null` if there is none.
    *
    * @param servers Caches a server for each workflow, for a caller that checks many runs.
    */
@@ -91,7 +91,14 @@ export class WorkflowCommands {
         }
       }
     }
-    return null;
+    const job = failed.find(({ oldJob }) => oldJob)?.oldJob;
+    if (!job) return null;
+    return {
+      cause: `the job ${quoted(job.id)} of ${
+        quoted(job.name)
+      } was cancelled, and may be older than keepReceipts. If it has run,`,
+      needsConsent: root.confirmsJobs === true,
+    };
   }
 
   protected async serverOf(workflow: string, timeout: number): Promise<string> {

@@ -361,14 +361,14 @@ export class WorkflowClient<I, R> implements Workflow<I, R>, RunSearch {
   }
 
   retryPlan(id: string): Promise<RetryPlan | null> {
-    const { ruleSet } = this.#context.rules;
-    const confirmsRestarts = this.#confirmsRestarts;
-    return this.#call(
-      "read",
-      id,
-      [],
-      (runner) => readRetryPlan(runner, { ...ruleSet, confirmsRestarts }),
-    );
+    const { scope, rules: { ruleSet }, receipts } = this.#context;
+    const own = { ...ruleSet, confirmsRestarts: this.#confirmsRestarts };
+    const confirmsJobs = !internalsOf(scope).node.defaults.restart;
+    return this.#call("read", id, [], async (runner) => {
+      const since = scope.wallClock() - receipts.keep;
+      const plan = await readRetryPlan(runner, own, since);
+      return plan && { ...plan, confirmsJobs };
+    });
   }
 
   /** Retries a run for an operator, and says which failed steps it does not repeat. */

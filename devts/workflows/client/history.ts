@@ -33,6 +33,10 @@ export interface RetryPlan {
   readonly children: readonly StepChild[];
   /** `true` if the command line must ask before one of them restarts. */
   readonly confirmsRestarts: boolean;
+  /** A cancelled job that it adds again, and whose receipt of `once` may have expired. A server of 0.7.0 names none. */
+  readonly oldJob?: StepChild | undefined;
+  /** `true` if the command line must ask before that. */
+  readonly confirmsJobs?: boolean;
 }
 
 /** Returns the rows of a run, or `null`. One that is too long for a message is read in pages, between which it may go on. */
@@ -51,25 +55,37 @@ async function readRows(
   return { first, rows };
 }
 
-/** Returns `null` if there is no run. */
+/**
+ * Returns `null` if there is no run.
+ *
+ * @param receiptsSince Time from which on all receipts are still stored, in ms since 1970.
+ */
 export async function readRetryPlan(
   runner: Remote<Runner>,
   own: RuleSet,
+  receiptsSince: number,
 ): Promise<RetryPlan | null> {
   const read = await readRows(runner);
   if (!read) return null;
-  const { summary: { state }, cancelLasts = own.cancelLasts } = read.first;
-  const children = [...read.rows].flatMap(([name, row]) => {
-    if (!name.startsWith(STEP)) return [];
+  const { summary, cancelLasts = own.cancelLasts } = read.first;
+  const children: StepChild[] = [];
+  let oldJob: StepChild | undefined;
+  for (const [name, row] of read.rows) {
+    if (!name.startsWith(STEP)) continue;
     // The name of a row tells its type.
-    const { child, isRetriable, order } = row as StepRow;
+    const { child, isRetriable, order, started } = row as StepRow;
     // If the failure has overtaken a cancel that does not last, the stopped children start again too.
     const resumes = !cancelLasts && order === undefined && child?.hasStopped;
-    return (isRetriable || resumes) && child?.kind === "run"
-      ? [childOf(child)]
-      : [];
-  });
-  return { state, children, confirmsRestarts: own.confirmsRestarts };
+    if (!child || !isRetriable && !resumes) continue;
+    if (child.kind === "run") children.push(childOf(child));
+    // A queue keeps a cancelled job only briefly. An earlier round may have written the receipt.
+    const isOld = (child.round ? summary.started : started) < receiptsSince;
+    if (child.kind === "job" && child.hasStopped && isOld) {
+      oldJob = childOf(child);
+    }
+  }
+  const { confirmsRestarts } = own;
+  return { state: summary.state, children, confirmsRestarts, oldJob };
 }
 
 /** Returns a run, or `null`. */

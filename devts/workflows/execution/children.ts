@@ -3,6 +3,7 @@
  * answer ends the step in `../run/family.ts`, also while no execution is in memory.
  */
 import { Fifo } from "@devts/node/internal";
+import { InvalidData } from "../../work/attempts/errors.ts";
 import { uuidOf } from "../../work/attempts/receipts.ts";
 import {
   addressOfRun,
@@ -155,7 +156,7 @@ export class Children {
     const noted = roundAfter(call.row) ?? store.get(RETRIED + call.key);
     const round = typeof noted === "string" ? noted : undefined;
     const earlier = round && store.get<Head>(HEAD)?.forbidsRestarts &&
-      store.get<[round: string, address: string]>(EARLIER + call.key);
+      store.get<ChildRow>(EARLIER + call.key);
     try {
       const { item, ...child } = to.child(
         `Cannot use the step "${call.name}": `,
@@ -165,7 +166,8 @@ export class Children {
         {
           round,
           line: line && uuidOf(`${line} ${call.key}`),
-          ...earlier && earlier[0] === round && { continues: earlier[1] },
+          ...earlier && earlier.token === round &&
+            { continues: earlier.address },
         },
       );
       outbox.post([item]);
@@ -185,7 +187,8 @@ export class Children {
       return true;
     } catch (error) {
       this.take(call.key);
-      if (this.#run.ruleSet.wrongCallFails) {
+      // Bad data of a user is no mistake of the function, and no deploy mends it.
+      if (this.#run.ruleSet.wrongCallFails && !(error instanceof InvalidData)) {
         this.#unstarted.clear();
         this.#fail(storeError(error));
         return false;

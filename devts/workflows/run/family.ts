@@ -1,7 +1,14 @@
 /** A run as the parent of its children: takes their answers, asks for missing ones, and cancels them. It needs no execution. */
 import type { ChildAnswer } from "../../work/children.ts";
 import { isAwaited } from "../execution/children.ts";
-import { type ChildRow, STEP, type StepRow } from "../rows.ts";
+import {
+  type ChildRow,
+  EARLIER,
+  hasFailed,
+  STEP,
+  type StepRow,
+  type StoredValue,
+} from "../rows.ts";
 import { outcomeOf } from "./answers.ts";
 import { sendRequest } from "./child_requests.ts";
 import type { StoredRun } from "./stored_run.ts";
@@ -39,10 +46,9 @@ export class Family {
     const answer = hasNotStarted ? { kind: "cancelled" } as const : given;
     const outcome = outcomeOf(this.#run.context, child, answer);
     if (row.order !== undefined || child.hasStopped) {
-      // Somebody has retried the child alone. It may be gone when this run is retried, and would then run again.
-      const isMended = row.isRetriable && outcome.value;
-      const mended = { error: undefined, isRetriable: undefined, ...outcome };
-      return isMended ? { ...row, ...mended } : null;
+      return outcome.value
+        ? this.#mended(key, row, child, outcome.value)
+        : null;
     }
     const isFailure = answer.kind === "failed" && child.kind !== "method";
     if (isFailure) this.#run.update({ hasFailedChild: true });
@@ -69,6 +75,26 @@ export class Family {
       ended,
       order,
     };
+  }
+
+  /** Takes the result of a child that somebody has retried alone. It may be gone when this run is retried, and would then run again. */
+  #mended(
+    key: string,
+    row: StepRow,
+    child: ChildRow,
+    value: StoredValue,
+  ): StepRow | null {
+    if (row.isRetriable) {
+      return { ...row, error: undefined, isRetriable: undefined, value };
+    }
+    // The function has seen the failure, and so must each replay until the run has failed.
+    if (hasFailed(row) && child.verdict !== "handled") {
+      this.#run.store.set(key, {
+        ...row,
+        child: { ...child, lateResult: value },
+      });
+    }
+    return null;
   }
 
   /** Returns the row of a step whose child had no room. */
@@ -127,6 +153,7 @@ export class Family {
   cancelChildren(awaitsVerdict = false): void {
     const { askAt, hasFailedChild } = this.#run.head ?? {};
     if (askAt === undefined && !hasFailedChild) return;
+    this.cancelForgotten({ includeShielded: true });
     let orphans: { readonly mayLeaveOrphans?: true } = {};
     for (const [key, row] of this.#run.store.entries<StepRow>(STEP)) {
       if (mayOrphan(row)) orphans = { mayLeaveOrphans: true };
@@ -150,6 +177,21 @@ export class Family {
       hasFailedChild: undefined,
       ...orphans,
     });
+  }
+
+  /** Cancels the failed child runs whose steps a retry has reopened, but not started again. They pass that on to their children. */
+  cancelForgotten({ includeShielded = false } = {}): void {
+    const { store } = this.#run;
+    for (const [name, child] of store.entries<ChildRow>(EARLIER)) {
+      const key = name.slice(EARLIER.length);
+      const isSpared = child.cancelledBy ||
+        child.isShielded && !includeShielded;
+      if (
+        isSpared || store.get<StepRow>(key)?.child?.address === child.address
+      ) continue;
+      store.set(name, { ...child, cancelledBy: "run" });
+      sendRequest(this.#run, key, child, "cancel");
+    }
   }
 
   *#awaited(): Generator<

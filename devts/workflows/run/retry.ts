@@ -9,11 +9,25 @@ import {
   type StepRow,
   titleOf,
 } from "../rows.ts";
+import { sendRequest } from "./child_requests.ts";
 import type { StoredRun } from "./stored_run.ts";
+import { needsVerdict } from "./verdicts.ts";
 
 /** The answer to `retry`. `note` names the failed steps that are not repeated; it is empty without any. */
 export interface Retried {
   readonly note: string;
+}
+
+/** Returns the row that a failed run stores for a step that its retry would repeat. */
+export function leftToRetry(row: StepRow): StepRow {
+  const { child } = row;
+  if (!child?.lateResult) return { ...row, isRetriable: true };
+  return {
+    ...row,
+    child: { ...child, lateResult: undefined },
+    error: undefined,
+    value: child.lateResult,
+  };
 }
 
 /** Marks a run as running, and adds `warning` to the note. Returns `null` unless the run is failed or blocked. */
@@ -48,11 +62,17 @@ function reopenSteps(run: StoredRun): string {
   for (const [key, row] of run.store.entries<StepRow>(STEP)) {
     const { child, isRetriable } = row;
     if (child?.kind === "run" && (isRetriable || child.hasStopped)) {
-      run.store.set(EARLIER + key, [child.token, child.address]);
+      run.store.set(EARLIER + key, { ...child, cancelledBy: undefined });
     }
     if (row.kind === "patched" && row.isRetriable) run.store.delete(key);
     if (!hasFailed(row) || row.isCancelled) continue;
     if (row.isRetriable) {
+      // The function may never ask for this step again. Until it does, nobody has a use for the child.
+      if (needsVerdict(row)) {
+        sendRequest(run, key, row.child, "handled", {
+          keepUntil: run.keepsChildrenUntil,
+        });
+      }
       run.store.delete(key);
       run.store.set(RETRIED + key, roundAfter(row) ?? true);
     } else if (!row.isLost) kept.push(quoted(titleOf(key)));

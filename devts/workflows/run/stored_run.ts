@@ -38,6 +38,13 @@ export class StoredRun {
     return ruleSetOfRun(this.context.rules.ruleSet, this.head?.rules);
   }
 
+  /** Time until which its failed child runs must stay, so that a retry can continue them; 0 if they need not. */
+  get keepsChildrenUntil(): number {
+    const keeps = this.head?.state === "failed" &&
+      this.context.keepsFailedChildren;
+    return keeps ? (this.object.alarm ?? 0) % LANE : 0;
+  }
+
   /** Changes fields of the head. */
   update(changes: Partial<Head>): void {
     this.store.set(HEAD, { ...this.head, ...changes });

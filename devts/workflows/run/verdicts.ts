@@ -3,7 +3,6 @@
  *
  * The head stores the verdict on the run as `handling`. The row of a step stores the last one that its child was sent.
  */
-import { LANE } from "@devts/node/internal";
 import { senderOf } from "@devts/node/objects/internal";
 import type { Verdict } from "../../work/children.ts";
 import { isAwaited } from "../execution/children.ts";
@@ -94,11 +93,9 @@ export class Verdicts {
     verdict: Verdict,
     { isGone = false } = {},
   ): void {
-    const { context, object, head } = this.#run;
-    // The child must stay for as long as this run can be retried.
-    const isKept = verdict === "unhandled" && head?.state === "failed" &&
-      context.keepsFailedChildren;
-    const keepUntil = isKept ? (object.alarm ?? 0) % LANE : 0;
+    const keepUntil = verdict === "unhandled"
+      ? this.#run.keepsChildrenUntil
+      : 0;
     sendRequest(this.#run, key, child, verdict, { keepUntil, isGone });
   }
 }

@@ -1,0 +1,131 @@
+/** A retry of a run neither repeats nor forgets the work of its children. */
+import { assert, assertEquals } from "@std/assert";
+import { type Jobs, jobs } from "../../jobs/mod.ts";
+import type { Workflow } from "../mod.ts";
+import { SAFE } from "../rule_sets.ts";
+import { testRule } from "./_faults.ts";
+import { HOUR, Lab, MINUTE } from "./_lab.ts";
+
+/** Adds a queue that notes the data of its jobs, and whose jobs fail while `isDown` returns true. */
+function queueOf(
+  lab: Lab,
+  isDown: (data: string) => boolean,
+): Jobs<string, void> {
+  const queue = lab.use("queue", jobs<string, void>({ attempts: 1 }));
+  queue.work((data) => {
+    assert(!isDown(data));
+    lab.seen.push(data);
+  });
+  return queue;
+}
+
+testRule(
+  "a job whose step a retry does not reach is no dead letter",
+  async (lab) => {
+    let isPatched = false;
+    const flow = await lab.deploy((step): Promise<unknown> =>
+      isPatched ? step.waitFor("cash") : step.call("card", queue, "card")
+    );
+    const queue = queueOf(lab, () => !isPatched);
+    const id = await flow.start();
+    await lab.clock.advance(0);
+    isPatched = true;
+    await flow.retry(id);
+    await lab.clock.advance(0);
+    assertEquals([(await queue.counts()).failed, await queue.retryAll()], [
+      1,
+      0,
+    ]);
+  },
+  { file: "retry.ts", code: "if (needsVerdict(row))", fault: "if (false)" },
+);
+
+/** Retries a run whose child has failed with an open job, and ends it without the child. */
+function forgets(end: "cancel" | "return"): (lab: Lab) => Promise<void> {
+  return async (lab) => {
+    lab.ruleSet = SAFE;
+    let isRetried = false;
+    const flow: Workflow<void, unknown> = await lab.deploy(
+      async (step): Promise<unknown> => {
+        if (step.runId === "child") {
+          return await Promise.all([
+            step.call("confirm", queue, "mail"),
+            step.call("ship", queue, "parcel", { delay: HOUR }),
+          ]);
+        }
+        if (!isRetried) {
+          return await step.call("sell", flow, undefined, { id: "child" });
+        }
+        if (end === "return") return;
+        await step.waitFor("checked").catch(() =>
+          step.shielded.sleep("refund", 2 * HOUR)
+        );
+      },
+    );
+    const queue = queueOf(lab, (data) => data === "mail");
+    const id = await flow.start();
+    await lab.clock.advance(MINUTE);
+    isRetried = true;
+    await flow.retry(id);
+    if (end === "cancel") await flow.cancel(id);
+    await lab.clock.advance(3 * HOUR);
+    assertEquals(lab.seen, []);
+    assertEquals(await queue.retryAll(), 0);
+  };
+}
+
+testRule(
+  "a cancel reaches a failed child run that the retry has not started yet",
+  forgets("cancel"),
+  {
+    file: "runner.ts",
+    code: "this.#family.cancelForgotten();",
+    fault: "",
+  },
+);
+
+testRule("so does the end of the run", forgets("return"), {
+  file: "family.ts",
+  code: "this.cancelForgotten({ includeShielded: true });",
+  fault: "",
+});
+
+testRule(
+  "a job that was retried alone before its run failed does not run again",
+  async (lab) => {
+    let isDown = true;
+    const flow = await lab.deploy(async (step): Promise<void> => {
+      const [paid] = await Promise.allSettled([
+        step.call("pay", queue, "pay"),
+        step.sleep("others", HOUR),
+      ]);
+      if (paid.status === "rejected") throw paid.reason;
+    });
+    const queue = queueOf(lab, () => isDown);
+    const id = await flow.start();
+    await lab.clock.advance(MINUTE);
+    isDown = false;
+    const [job] = await Array.fromAsync(queue.list("failed"));
+    assert(job && await queue.retry(job.id));
+    await lab.clock.advance(3 * HOUR);
+    assertEquals(await queue.get(job.id), null);
+    assert(await flow.retry(id));
+    await lab.clock.advance(0);
+    assertEquals([(await flow.get(id))?.state, lab.seen], ["done", ["pay"]]);
+  },
+  { file: "retry.ts", code: "!child?.lateResult", fault: "true" },
+);
+
+Deno.test("a job that a retry adds again, as it has expired, has isRepeated", async () => {
+  await using lab = new Lab();
+  const flow = await lab.deploy((step): Promise<unknown> =>
+    step.call("label", queue, null, { timeout: MINUTE })
+  );
+  const queue = lab.use("queue", jobs<null>());
+  const id = await flow.start();
+  await lab.clock.advance(3 * HOUR);
+  queue.work((_, { isRepeated }) => void lab.seen.push(isRepeated));
+  assert(await flow.retry(id, { restart: false }));
+  await lab.clock.advance(0);
+  assertEquals(lab.seen, [true]);
+});
