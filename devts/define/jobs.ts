@@ -125,7 +125,7 @@ export interface DefineJobs<Env> {
     // infers `F` from `onFailed`, or `I` from `schema`.
     options?: JobDataOptions<NoInfer<unknown extends F ? unknown : T>> & {
       readonly onFailed?: () => F;
-      /** A Standard Schema for the data. `add` takes its input, refuses data that does not fit, and stores its output. */
+      /** A Standard Schema for the data. `add` takes its input, refuses data that does not fit, and stores its output, which it must accept unchanged. */
       readonly schema?: unknown extends ([I] extends [never] ? unknown : T)
         ? { readonly "~standard": object }
         : { readonly "~standard": Partial<StandardSchema<I, T>["~standard"]> };

@@ -23,26 +23,26 @@ function fail(_: string): never {
   throw new PermanentError("no");
 }
 
-Deno.test("a schema refuses bad data, and transforms the rest once on each path", async () => {
+Deno.test("a schema refuses bad data, and its output is stored on each path", async () => {
   using clock = testClock();
   await using node = newNode();
-  const schema = z.number().positive().transform((euros) => 100 * euros);
+  const schema = z.number().positive().transform(Math.ceil);
   const seen = new Set<number>();
   const pay = define.jobs("pay", (cents, { attempt }) => {
     seen.add(cents);
     if (attempt === 1) throw new Error("again");
-  }, { schema, schedules: { rent: { cron: "* * * * *", data: 1 } } });
+  }, { schema, schedules: { rent: { cron: "* * * * *", data: 0.5 } } });
   const orders = define.workflow("orders", async (step) => {
-    await step.do("publish", ({ publish }) => publish(pay, 2));
-    await step.call("call", pay, 3);
+    await step.do("publish", ({ publish }) => publish(pay, 1.5));
+    await step.call("call", pay, 2.5);
   });
   const app = mount(node, { pay, orders });
   await node.start();
   await app.orders.start();
-  await app.pay.add(4);
-  await app.pay.addMany([{ data: 5 }]);
-  await app.pay.update(await app.pay.add(99, { delay: 1_000 }), { data: 6 });
-  await app.pay.schedule("fee", "* * * * *", { data: 7 });
+  await app.pay.add(3.5);
+  await app.pay.addMany([{ data: 4.5 }]);
+  await app.pay.update(await app.pay.add(99, { delay: 1_000 }), { data: 5.5 });
+  await app.pay.schedule("fee", "* * * * *", { data: 6.5 });
   const route = { jobs: app.pay, add: () => true };
   const api = gateway({
     authorize: () => "ada",
@@ -58,8 +58,8 @@ Deno.test("a schema refuses bad data, and transforms the rest once on each path"
       .status;
   };
   assertEquals([
-    await post("plain", 8),
-    await post("checked", 9),
+    await post("plain", 7.5),
+    await post("checked", 8.5),
     await post("plain", -1),
   ], [200, 200, 400]);
   await assertRejects(() => app.pay.add(-1), TypeError, "its data is invalid");
@@ -69,7 +69,33 @@ Deno.test("a schema refuses bad data, and transforms the rest once on each path"
     "item 1",
   );
   await clock.advance(130_000);
-  assertEquals([...seen].sort(), [100, 200, 300, 400, 500, 600, 700, 800, 900]);
+  assertEquals([...seen].sort(), [1, 2, 3, 4, 5, 6, 7, 8, 9]);
+});
+
+Deno.test("a schema must accept its own output unchanged, as stored data can come back as input", async () => {
+  await using node = newNode();
+  const cents = z.number().transform((euros) => 100 * euros);
+  const schemas: z.ZodType[] = [
+    z.object({ cents }),
+    // It refuses its output, but would accept the JSON of that.
+    z.object({ cents, at: z.string().transform((text) => new Date(text)) }),
+    z.custom<{ cents: number }>().transform((data) => {
+      data.cents *= 100;
+      return data;
+    }),
+  ];
+  const queues = schemas.map((schema, at) =>
+    define.jobs(`pay${at}`, (_: unknown) => {}, { schema })
+  );
+  const app = mount(node, Object.fromEntries(queues.entries()));
+  await node.start();
+  for (const pay of Object.values(app)) {
+    await assertRejects(
+      () => pay.add({ cents: 20, at: "2030-01-01" }),
+      TypeError,
+      "transform the data in the handler",
+    );
+  }
 });
 
 Deno.test("add takes the input of the schema, and onFailed gets its output at each failure", async () => {
@@ -77,7 +103,7 @@ Deno.test("add takes the input of the schema, and onFailed gets its output at ea
   await using node = newNode();
   const seen: [string, string][] = [];
   const imports = define.jobs("imports", fail, {
-    schema: z.number().transform(String),
+    schema: z.number().or(z.string()).transform(String),
     onFailed: () => cleanup,
   });
   const cleanup = define.jobs(
@@ -91,7 +117,6 @@ Deno.test("add takes the input of the schema, and onFailed gets its output at ea
   define.jobs("other", (_: number) => {}, { onFailed: () => cleanup });
   const app = mount(node, { imports, cleanup });
   await node.start();
-  await assertRejects(() => app.imports.add("1"));
   await app.imports.add(1, { id: "a" });
   await clock.advance(1_000);
   await app.imports.retryAll();
@@ -145,6 +170,7 @@ Deno.test("mistakes in these options throw before the node starts", async () => 
     "such as { nightly": { schedules: { a: "@daily" } },
     "must be an object": { schedules: [{ cron: "@daily" }] },
     "five fields": { schedules: { a: { cron: "daily" } } },
+    "no time": { schedules: { a: { cron: "0 0 30 2 *" } } },
     "timezone": { schedules: { a: { cron: "@daily", timezone: "UTC" } } },
     "its data is invalid": {
       schema: z.string(),

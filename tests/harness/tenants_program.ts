@@ -14,7 +14,7 @@ const storage = postgres(url, { callOnly: role === "worker" });
 const node = createNode({ cluster: "shop", storage, logLevel: "warn" });
 const validate = (value: unknown) =>
   typeof value === "string"
-    ? { value: `${value}!` }
+    ? { value: value.replace(/!?$/, "!") }
     : { issues: [{ message: "no string" }] };
 const cleanup = define.jobs("cleanup", (failed: { id: string }) => failed.id);
 const mails = define.jobs("mails", (text: string, { group }) => {

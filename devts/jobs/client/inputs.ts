@@ -1,6 +1,7 @@
 /** Checks and encodes what an application passes to a queue, by whichever call. `what` starts the message of an error. */
 import type { Scope, StandardSchema } from "@devts/node";
 import {
+  isSameBytes,
   parsed,
   quoted,
   reasonOf,
@@ -41,11 +42,30 @@ export class Inputs {
     }
     const max = this.#payloads.max - (onFailed ? FAILED_OVERHEAD : 0);
     const bytes = this.#payloads.encode(data, `${what}its data`, max);
+    if (schema) this.#checkStable(what, schema, data, bytes);
     // The job of `onFailed` has the data one level deeper.
     if (onFailed) {
       this.#payloads.encode({ data }, `${what}its data for onFailed`);
     }
     return bytes;
+  }
+
+  /** Stored data comes back as input, as from an editor or `onFailed`. A conversion would then apply twice. */
+  #checkStable(
+    what: string,
+    schema: StandardSchema,
+    output: unknown,
+    bytes: Uint8Array,
+  ): void {
+    const why =
+      `${what}its schema must accept its own output unchanged, so transform the data in the handler`;
+    try {
+      const again = this.#payloads.encode(parsed(schema, output), "its data");
+      if (isSameBytes(bytes, again)) return;
+    } catch (error) {
+      throw new InvalidData(`${why}: ${reasonOf(error)}`);
+    }
+    throw new InvalidData(why);
   }
 
   /** Returns the group to store. */
