@@ -98,6 +98,32 @@ Deno.test("a schema must accept its own output unchanged, as stored data can com
   }
 });
 
+Deno.test("each job of a schedule gets its own defaults, and fails if the schema refuses it", async () => {
+  using clock = testClock();
+  await using node = newNode();
+  let isValid = true;
+  const id = z.uuid().default(() => crypto.randomUUID());
+  const seen: string[] = [];
+  const files = define.jobs("files", ({ id }) => void seen.push(id), {
+    schema: z.object({ id }).prefault({}).refine(() => isValid, "too late"),
+    schedules: { declared: { cron: "* * * * *" } },
+  });
+  const app = mount(node, { files });
+  await node.start();
+  await app.files.schedule("own", "* * * * *", { data: {} });
+  await clock.advance(190_000);
+  const count = seen.length;
+  assert(count >= 6);
+  assertEquals(new Set(seen).size, count);
+  isValid = false;
+  await clock.advance(70_000);
+  const [failed] = await Array.fromAsync(app.files.list("failed"));
+  assertEquals([failed?.error, seen.length], [
+    "its data is invalid: too late",
+    count,
+  ]);
+});
+
 Deno.test("add takes the input of the schema, and onFailed gets its output at each failure", async () => {
   using clock = testClock();
   await using node = newNode();

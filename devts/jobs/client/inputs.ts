@@ -136,12 +136,18 @@ export class Inputs {
     checkChoice(`${what}overlap`, overlap, ["allow", "skip"]);
     checkCron(source, timeZone, this.#scope.wallClock());
     const cron = normalize(source);
-    const data = this.data(what, options.data);
+    const input = this.#rules.schema &&
+      this.#payloads.encode(options.data, `${what}its data`);
+    const data = this.data(
+      what,
+      input ? this.#payloads.decode(input) : options.data,
+    );
     return {
       cron,
       source: cron === source ? undefined : source,
       timeZone,
       data,
+      ...input && !isSameBytes(input, data) && { input },
       missed,
       overlap,
       group: this.group(what, options.group),
