@@ -124,6 +124,20 @@ Deno.test("each job of a schedule gets its own defaults, and fails if the schema
   ]);
 });
 
+Deno.test("a declared schedule whose last time has passed only warns", async () => {
+  const log = new Log();
+  await using node = newNode(log);
+  const cron = "0 0 9 1 1 ? 2020";
+  const sales = define.jobs("sales", () => {}, {
+    schedules: { launch: { cron } },
+  });
+  const app = mount(node, { sales });
+  await node.start();
+  assertEquals(await app.sales.schedules(), []);
+  assert(log.of("warn").some((line) => line.includes('"launch" has no time')));
+  await assertRejects(() => app.sales.schedule("a", cron), TypeError, "future");
+});
+
 Deno.test("add takes the input of the schema, and onFailed gets its output at each failure", async () => {
   using clock = testClock();
   await using node = newNode();

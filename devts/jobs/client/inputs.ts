@@ -10,7 +10,7 @@ import {
 } from "@devts/node/internal";
 import { checkChoice, checkText } from "../../work/attempts/checks.ts";
 import type { Payloads } from "../../work/attempts/payloads.ts";
-import { checkCron, normalize } from "../cron.ts";
+import { checkCron, nextRun, normalize } from "../cron.ts";
 import { InvalidData } from "../errors.ts";
 import { checkGroup, type QueueRules, SCHEDULE_OPTIONS } from "../options.ts";
 import { FAILED_OVERHEAD } from "../owner/on_failed.ts";
@@ -106,17 +106,27 @@ export class Inputs {
     const { schedules } = this.#rules;
     if (!schedules) return null;
     return new Map(
-      Object.entries(schedules).map(([name, { cron, ...options }]) => [
-        name,
-        { ...this.schedule(name, cron, options), isDeclared: true },
-      ]),
+      Object.entries(schedules).map(([name, { cron, ...options }]) => {
+        // Code that has started once must also start after the last time.
+        const schedule = this.schedule(name, cron, options, 0);
+        if (nextRun(schedule, this.#scope.wallClock()) === null) {
+          this.#scope.logger.warn(
+            `the schedule ${
+              quoted(name)
+            } has no time in the future: correct or remove it`,
+          );
+        }
+        return [name, { ...schedule, isDeclared: true }];
+      }),
     );
   }
 
+  /** Returns a schedule, which must have a time after `since`. */
   schedule(
     name: string,
     source: string,
     options: Partial<ScheduleOptions<unknown>>,
+    since = this.#scope.wallClock(),
   ): Schedule {
     const what = `Cannot schedule ${quoted(name)} in "${this.#scope.name}": `;
     warnOfUnknown(this.#scope.logger, options, SCHEDULE_OPTIONS);
@@ -134,7 +144,7 @@ export class Inputs {
     checkText(`${what}its timeZone`, timeZone, 1);
     checkChoice(`${what}missed`, missed, ["once", "skip"]);
     checkChoice(`${what}overlap`, overlap, ["allow", "skip"]);
-    checkCron(source, timeZone, this.#scope.wallClock());
+    checkCron(source, timeZone, since);
     const cron = normalize(source);
     const input = this.#rules.schema &&
       this.#payloads.encode(options.data, `${what}its data`);
