@@ -164,6 +164,20 @@ Deno.test("add takes the input of the schema, and onFailed gets its output at ea
   assertEquals(seen, [["a", "1"], ["a", "1"]]);
 });
 
+Deno.test("list and removeAll find the jobs whose tenant is their key", async () => {
+  await using node = newNode();
+  const files = define.jobs("files", () => {}, { fair: true });
+  const app = mount(node, { files }, { work: false });
+  await node.start();
+  await app.files.add(undefined, { id: "a", key: "acme" });
+  await app.files.add(undefined, { id: "b", key: "acme", group: "other" });
+  const ids = (group: string): Promise<string[]> =>
+    Array.fromAsync(app.files.list("waiting", { group }), ({ id }) => id);
+  assertEquals(await ids("acme"), ["a"]);
+  assertEquals(await app.files.removeAll("waiting", { group: "acme" }), 1);
+  assertEquals([await ids("acme"), await ids("other")], [[], ["b"]]);
+});
+
 Deno.test("add refuses data that is too deep for the job of onFailed", async () => {
   await using node = newNode();
   const arrived = Promise.withResolvers<unknown>();

@@ -180,7 +180,7 @@ export interface JobUpdate<T> extends Pick<AddOptions, "delay" | "priority"> {
 
 /** Options of {@linkcode Jobs.list}. */
 export interface ListOptions {
-  /** Selects the jobs that were added with this `group`. The list still reads those of all groups. */
+  /** Selects the jobs with this `group`, and those without one that have it as `key`. The list still reads those of all groups. */
   readonly group?: string;
   /** Reverses the order. */
   readonly newestFirst?: boolean;
@@ -594,7 +594,7 @@ export interface Jobs<T, R, S = R, I = T> {
   remove(id: string): Promise<boolean>;
   /**
    * Deletes all jobs in a state, and returns their number. `olderThan` selects those that were added or finished at
-   * least that many ms ago, and `group` those that were added with it.
+   * least that many ms ago, and `group` those of a tenant, as in `list`.
    *
    * @example
    * ```ts ignore

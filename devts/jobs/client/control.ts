@@ -42,7 +42,7 @@ import type { QueueClient } from "./queue_client.ts";
 import type { WithMoved } from "../../work/outbox/count.ts";
 import type { Front } from "../../work/outbox/receipt.ts";
 import type { QueueOutbox } from "./queue_outbox.ts";
-import type { Schedule } from "../rows.ts";
+import { type Schedule, tenantOf } from "../rows.ts";
 import { TOO_MANY_SCHEDULES } from "../owner/schedule.ts";
 import type {
   Job,
@@ -140,7 +140,7 @@ export class QueueControl<T, R> {
       const page of this.#pages({ ...query, offset: 0, limit: Infinity })
     ) {
       for (const found of page) {
-        if (found.job.group !== group || offset-- > 0) continue;
+        if (tenantOf(found.job) !== group || offset-- > 0) continue;
         yield jobOf<T, R>(this.#payloads, found);
         if (--limit === 0) return;
       }
@@ -441,7 +441,7 @@ export class QueueControl<T, R> {
           const isMissed = isBlocked && group && olderThan === 0 &&
             WAITING.includes(filter) &&
             await this.#outbox?.some((job) =>
-              job.group === group &&
+              tenantOf(job) === group &&
               filter !== (job.delay > 0 ? "ready" : "delayed")
             );
           if (!isMissed) return false;

@@ -5,7 +5,7 @@ import { type Item, itemIn, Origins } from "@devts/node/objects/internal";
 import { decode, type Payloads } from "../../work/attempts/payloads.ts";
 import { originOf } from "../identity.ts";
 import type { FailureQueue } from "../options.ts";
-import type { JobRow } from "../rows.ts";
+import { type JobRow, tenantOf } from "../rows.ts";
 
 /** Upper bound for what the id and the error add to the data of a failed job, in bytes. */
 export const FAILED_OVERHEAD = 8_192;
@@ -23,7 +23,7 @@ export function onFailedOf(
   target: FailureQueue,
 ): OnFailed {
   return (id, job) => {
-    const group = target.isFair && (job.group || job.key);
+    const group = target.isFair && tenantOf(job);
     // A retry by hand changes the number, and a restore does not. So only the first leads to a job with another identity.
     const cause = JSON.stringify([scope.name, id, originOf(job), job.number]);
     try {

@@ -50,7 +50,7 @@ export async function runQueue(
 }
 
 function inGroup(jobs: ModelJob[], { group }: { group?: string }): ModelJob[] {
-  return jobs.filter((job) => !group || job.group === group);
+  return jobs.filter((job) => !group || (job.group || job.key) === group);
 }
 
 class World {
