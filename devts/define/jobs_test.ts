@@ -164,6 +164,32 @@ Deno.test("add takes the input of the schema, and onFailed gets its output at ea
   assertEquals(seen, [["a", "1"], ["a", "1"]]);
 });
 
+Deno.test("onFailed gets the second failure of a step whose job was removed before a restart", async () => {
+  using clock = testClock();
+  const storage = memoryStorage();
+  const cleanup = define.jobs("cleanup", (_: FailedJob) => {});
+  const imports = define.jobs("imports", fail, { onFailed: () => cleanup });
+  const nightly = define.workflow(
+    "nightly",
+    (step) => step.call("import", imports, ""),
+  );
+  for (const failures of [1, 2]) {
+    await using node = createNode({
+      cluster: "restarted",
+      storage,
+      transport: memory(),
+      logger: new Log(),
+    });
+    const app = mount(node, { cleanup, imports, nightly });
+    await node.start();
+    if (failures === 1) await app.nightly.start(undefined, { id: "a" });
+    else await app.nightly.retry("a", { restart: true });
+    await clock.advance(5_000);
+    assertEquals(await app.imports.removeAll("failed"), 1);
+    assertEquals((await app.cleanup.counts()).done, failures);
+  }
+});
+
 Deno.test("list and removeAll find the jobs whose tenant is their key", async () => {
   await using node = newNode();
   const files = define.jobs("files", () => {}, { fair: true });

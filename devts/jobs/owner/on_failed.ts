@@ -25,7 +25,14 @@ export function onFailedOf(
   return (id, job) => {
     const group = target.isFair && tenantOf(job);
     // A retry by hand changes the number, and a restore does not. So only the first leads to a job with another identity.
-    const cause = JSON.stringify([scope.name, id, originOf(job), job.number]);
+    // A step that adds its job again may get the same number, but has another token.
+    const cause = JSON.stringify([
+      scope.name,
+      id,
+      originOf(job),
+      job.number,
+      job.replyTo,
+    ]);
     try {
       const failed = { id, data: decode(payloads, job.data), error: job.error };
       const args = [target, failed, group ? { group } : {}];
