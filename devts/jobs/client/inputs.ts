@@ -1,6 +1,7 @@
 /** Checks and encodes what an application passes to a queue, by whichever call. `what` starts the message of an error. */
 import type { Scope, StandardSchema } from "@devts/node";
 import {
+  isSameBytes,
   parsed,
   quoted,
   reasonOf,
@@ -9,7 +10,7 @@ import {
 } from "@devts/node/internal";
 import { checkChoice, checkText } from "../../work/attempts/checks.ts";
 import type { Payloads } from "../../work/attempts/payloads.ts";
-import { checkCron, normalize } from "../cron.ts";
+import { checkCron, nextRun, normalize } from "../cron.ts";
 import { InvalidData } from "../../work/attempts/errors.ts";
 import { checkGroup, type QueueRules, SCHEDULE_OPTIONS } from "../options.ts";
 import { FAILED_OVERHEAD } from "../owner/on_failed.ts";
@@ -41,11 +42,30 @@ export class Inputs {
     }
     const max = this.#payloads.max - (onFailed ? FAILED_OVERHEAD : 0);
     const bytes = this.#payloads.encode(data, `${what}its data`, max);
+    if (schema) this.#checkStable(what, schema, data, bytes);
     // The job of `onFailed` has the data one level deeper.
     if (onFailed) {
       this.#payloads.encode({ data }, `${what}its data for onFailed`);
     }
     return bytes;
+  }
+
+  /** Stored data comes back as input, as from an editor or `onFailed`. A conversion would then apply twice. */
+  #checkStable(
+    what: string,
+    schema: StandardSchema,
+    output: unknown,
+    bytes: Uint8Array,
+  ): void {
+    const why =
+      `${what}its schema must accept its own output unchanged, so transform the data in the handler`;
+    try {
+      const again = this.#payloads.encode(parsed(schema, output), "its data");
+      if (isSameBytes(bytes, again)) return;
+    } catch (error) {
+      throw new InvalidData(`${why}: ${reasonOf(error)}`);
+    }
+    throw new InvalidData(why);
   }
 
   /** Returns the group to store. */
@@ -86,17 +106,27 @@ export class Inputs {
     const { schedules } = this.#rules;
     if (!schedules) return null;
     return new Map(
-      Object.entries(schedules).map(([name, { cron, ...options }]) => [
-        name,
-        { ...this.schedule(name, cron, options), isDeclared: true },
-      ]),
+      Object.entries(schedules).map(([name, { cron, ...options }]) => {
+        // Code that has started once must also start after the last time.
+        const schedule = this.schedule(name, cron, options, 0);
+        if (nextRun(schedule, this.#scope.wallClock()) === null) {
+          this.#scope.logger.warn(
+            `the schedule ${
+              quoted(name)
+            } has no time in the future: correct or remove it`,
+          );
+        }
+        return [name, { ...schedule, isDeclared: true }];
+      }),
     );
   }
 
+  /** Returns a schedule, which must have a time after `since`. */
   schedule(
     name: string,
     source: string,
     options: Partial<ScheduleOptions<unknown>>,
+    since = this.#scope.wallClock(),
   ): Schedule {
     const what = `Cannot schedule ${quoted(name)} in "${this.#scope.name}": `;
     warnOfUnknown(this.#scope.logger, options, SCHEDULE_OPTIONS);
@@ -114,14 +144,20 @@ export class Inputs {
     checkText(`${what}its timeZone`, timeZone, 1);
     checkChoice(`${what}missed`, missed, ["once", "skip"]);
     checkChoice(`${what}overlap`, overlap, ["allow", "skip"]);
-    checkCron(source, timeZone, this.#scope.wallClock());
+    checkCron(source, timeZone, since);
     const cron = normalize(source);
-    const data = this.data(what, options.data);
+    const input = this.#rules.schema &&
+      this.#payloads.encode(options.data, `${what}its data`);
+    const data = this.data(
+      what,
+      input ? this.#payloads.decode(input) : options.data,
+    );
     return {
       cron,
       source: cron === source ? undefined : source,
       timeZone,
       data,
+      ...input && !isSameBytes(input, data) && { input },
       missed,
       overlap,
       group: this.group(what, options.group),
