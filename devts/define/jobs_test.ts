@@ -291,3 +291,20 @@ Deno.test("a queue stops while too many failures wait for a full queue, and lose
   await clock.advance(600_000);
   assertEquals(seen.size, 160);
 });
+
+Deno.test("data that a schema refuses fails only its step, unlike a wrong schema", async () => {
+  await using node = newNode();
+  const schema = z.number().positive().transform((n) => n > 1 ? 100 * n : n);
+  const pay = define.jobs("pay", () => {}, { schema });
+  const orders = define.workflow(
+    "orders",
+    (step, n: number) =>
+      step.call("pay", pay, n).catch(({ name }: Error) => name),
+  );
+  const app = mount(node, { pay, orders });
+  await node.start();
+  const run = async (n: number): Promise<unknown> =>
+    await app.orders.result(await app.orders.start(n));
+  assertEquals(await run(-1), "TypeError");
+  await assertRejects(() => run(2), Error, "its own output");
+});

@@ -63,9 +63,9 @@ export class Inputs {
       const again = this.#payloads.encode(parsed(schema, output), "its data");
       if (isSameBytes(bytes, again)) return;
     } catch (error) {
-      throw new InvalidData(`${why}: ${reasonOf(error)}`);
+      throw new TypeError(`${why}: ${reasonOf(error)}`);
     }
-    throw new InvalidData(why);
+    throw new TypeError(why);
   }
 
   /** Returns the group to store. */
