@@ -1,4 +1,5 @@
 /** What `set` accepts, `get` returns: for random schemas of Zod, Valibot and ArkType. */
+import { Buffer } from "node:buffer";
 import { msgpackr } from "@devts/protocol/msgpackr";
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import { type Type, type } from "arktype";
@@ -166,6 +167,16 @@ Deno.test("set refuses a value that get would refuse, and the old one stays", ()
     "a read would refuse",
   );
   assertEquals(store.get("row"), { a: 1 });
+});
+
+Deno.test("a row with a version takes a Buffer of 64 KiB", () => {
+  const { store, warnings } = storeOf({
+    schema: z.instanceof(Buffer),
+    migrations: [(text: string) => Buffer.from(text, "base64")],
+  });
+  const file = Buffer.alloc(65_536, 7);
+  store.set("row", file);
+  assertEquals([store.get("row"), warnings], [file, []]);
 });
 
 Deno.test("a missing property is still refused by set, and by get unless it may be undefined", () => {

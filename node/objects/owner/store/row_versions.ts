@@ -110,12 +110,16 @@ export function toStored(
 function isReadBack(codec: Codec, format: RowFormat, output: unknown): boolean {
   // A version wraps it, or the codec refuses it.
   if (output === undefined) return true;
-  const bytes = encodeExact(codec, output);
-  const stored = decodeExact(codec, bytes);
+  // A long `Buffer` keeps its class only inside another value, such as that with a version.
+  const encode = (value: unknown): Uint8Array =>
+    encodeExact(codec, withVersion(codec, format.migrations.length, value));
+  const bytes = encode(output);
+  const decoded = decodeExact(codec, bytes);
+  const [, stored] = splitVersion(decoded) ?? [0, decoded];
   if (Object.is(stored, output)) return true;
   try {
     const read = format.parse(stored, true);
-    if (isSameBytes(bytes, encodeExact(codec, read))) return true;
+    if (isSameBytes(bytes, encode(read))) return true;
     readOutput(codec, format, stored);
     return false;
   } catch (cause) {
