@@ -11,8 +11,7 @@ import {
 } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 import process from "node:process";
-import { promisify } from "node:util";
-import { propertiesOf } from "@devts/node/internal";
+import { propertiesOf, syncFile } from "@devts/node/internal";
 import { BackupParser, type Header, MAGIC, type Source } from "./format.ts";
 import { copyOfPipe, pipeTo } from "./pipes.ts";
 import type { Sink } from "./sink.ts";
@@ -123,12 +122,12 @@ class AtomicFile implements Sink {
 
   async commit(): Promise<void> {
     await this.#writing;
-    await sync(this.#handle);
+    await syncFile(this.#handle, fsync);
     await this.#handle.close();
     await rename(this.#partial, this.#path);
     // Not all systems can open a directory.
     const folder = await open(dirname(this.#path), "r").catch(() => null);
-    if (folder) await sync(folder).catch(() => {});
+    if (folder) await syncFile(folder, fsync).catch(() => {});
     await folder?.close();
   }
 
@@ -138,11 +137,6 @@ class AtomicFile implements Sink {
     await this.#handle.close().catch(() => {});
     await rm(this.#partial, { force: true });
   }
-}
-
-/** Makes a file durable. With Yarn's Plug'n'Play, `handle.sync` throws. */
-function sync(handle: FileHandle): Promise<void> {
-  return promisify(fsync)(handle.fd);
 }
 
 /** Follows symbolic links, also to a file that does not exist yet, so that no link is replaced. */

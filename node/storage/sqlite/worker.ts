@@ -8,6 +8,7 @@ import { dirname, resolve } from "node:path";
 import process, { platform, versions } from "node:process";
 import type { DatabaseSync, StatementSync } from "node:sqlite";
 import { clearInterval, setInterval } from "node:timers";
+import { syncFile } from "../../common/sync_file.ts";
 import { packRows } from "../packed.ts";
 import { columnsOf, ensureTable } from "./checksums.ts";
 import { explain, type Failure, failureOf, Refusal } from "./errors.ts";
@@ -570,10 +571,7 @@ async function removeAll(files: readonly string[]): Promise<void> {
 async function sync(path: string, flags: string): Promise<void> {
   const file = await open(path, flags);
   try {
-    // With Yarn's Plug'n'Play, `file.sync` throws.
-    await new Promise<void>((resolve, reject) =>
-      fsync(file.fd, (error) => error ? reject(error) : resolve())
-    );
+    await syncFile(file, fsync);
   } finally {
     await file.close();
   }
