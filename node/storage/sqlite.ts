@@ -223,6 +223,11 @@ class SqliteFile implements Catalog {
           `the write-ahead log of ${path} has lost commits. This node goes on without them, as \`acceptLoss\` is set`,
         );
       }
+      if (flags?.[3] === 1) {
+        logger?.warn(
+          `${path} was missing or empty, although it had a write-ahead log, so this node starts without its earlier data. Unless you meant to reset it or it has replicas, stop it and restore a backup`,
+        );
+      }
     } catch (error) {
       await this.#closeTable(name);
       throw error;

@@ -242,6 +242,19 @@ Deno.test("a log that has lost commits is refused at each start, until its file 
   }
 });
 
+Deno.test("an empty file beside a log opens without data, and warns once", async () => {
+  using file = await files();
+  fs.truncateSync(file.killed);
+  const warnings: string[] = [];
+  const warn = (line: string): void => void warnings.push(line);
+  for (const path of [file.killed, file.killed, `${file.path}.new`]) {
+    const table = await sqlite(path).open(SEATS, { warn });
+    assertEquals(await Array.fromAsync(table.read()), []);
+    await table.close();
+  }
+  assertMatch(warnings.join("\n"), /^.*killed.db was missing or empty.*$/);
+});
+
 Deno.test("copies open with an index that is missing, foreign or newer than their log", async () => {
   using other = await files();
   const copies: [(path: string) => void, readonly string[]][] = [

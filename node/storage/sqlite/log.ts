@@ -21,12 +21,17 @@ const OWN_PAGES: readonly unknown[] = [2, 10];
 
 /** Returns true if SQLite would drop synced commits. Must be called before it reads the file. */
 export function hasLostCommits(file: string): boolean {
-  // SQLite deletes the log of an empty file.
+  // People reset a server by deleting or emptying only the file.
   if (!hasBytes(file)) return false;
   const check = (): boolean =>
     withFile(`${file}-wal`, "r", (log) => isBroken(log, file)) ?? false;
   // A tool may have restarted the log during the first check.
   return check() && check();
+}
+
+/** Returns true if SQLite will delete a log, as its file is empty. Must be called before it reads the file. */
+export function hasOrphanedLog(file: string): boolean {
+  return !hasBytes(file) && hasBytes(`${file}-wal`);
 }
 
 /**

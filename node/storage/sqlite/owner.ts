@@ -25,7 +25,7 @@ import {
   retakeLock,
   ServerLock,
 } from "./locks.ts";
-import { hasLostCommits, rewriteLog } from "./log.ts";
+import { hasLostCommits, hasOrphanedLog, rewriteLog } from "./log.ts";
 
 /** Time for which a commit waits for a tool that writes, as Litestream does, in ms. */
 const WRITE_TIMEOUT = 5_000;
@@ -71,6 +71,8 @@ export class FileOwner {
   readonly cluster: string;
   /** `true` if it was opened although its log had lost commits. */
   readonly hasLostCommits: boolean;
+  /** `true` if it was missing or empty, but had a log. */
+  readonly hadOrphanedLog: boolean;
   /** `false` at first and after an I/O error, until a commit succeeds. The log may then have frames that the disk lacks. */
   isSynced = false;
   readonly #path: string;
@@ -105,6 +107,7 @@ export class FileOwner {
     };
     this.#lock = file === "" ? null : ServerLock.take(file);
     try {
+      this.hadOrphanedLog = file !== "" && hasOrphanedLog(file);
       this.hasLostCommits = file !== "" && hasLostCommits(file);
       if (this.hasLostCommits && !acceptLoss) {
         throw new Damage(

@@ -256,7 +256,7 @@ export class SqliteDatabase {
     }
   }
 
-  /** Resolves to three flags: the table follows a clean exit (see `clean_exits.ts`), the file has had a deletion, and this call has accepted a loss. */
+  /** Resolves to four flags: the table follows a clean exit (see `clean_exits.ts`), the file has had a deletion, this call has accepted a loss, and it has dropped the log of an empty file. */
   async #open(
     { path, cluster, name, acceptLoss }: Question & { readonly op: "open" },
   ): Promise<Uint8Array<ArrayBuffer> | null> {
@@ -271,6 +271,7 @@ export class SqliteDatabase {
       columns.length > 0 && owner.followsExit(name),
       owner.hasDeleted,
       isFirst && owner.hasLostCommits,
+      isFirst && owner.hadOrphanedLog,
     ];
     if (columns.length === 0) await this.#ensureTable(name);
     // On a full disk, the data can still be read. The scan tries again, and reports a failure.
