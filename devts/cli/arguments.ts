@@ -40,6 +40,7 @@ export const FLAGS: readonly string[] = [
   "ignore-tables",
   "include-handled",
   "include-orphans",
+  "group-view",
   "yes",
 ];
 
@@ -108,7 +109,7 @@ export function readArguments(given: readonly string[]): Arguments {
   const names = [...OPTIONS.keys()];
   // The parser reads every value but "false" as true.
   const valued = given.find((arg) =>
-    /^--(freeze|overwrite|ignore-tables|include-handled|include-orphans|yes)=(?!(true|false)$)/
+    /^--(freeze|overwrite|ignore-tables|include-handled|include-orphans|group-view|yes)=(?!(true|false)$)/
       .test(arg)
   );
   if (valued) {

@@ -19,7 +19,6 @@ import {
   DEFAULT_SCHEMA,
   inspectionSql,
   migrationSql,
-  NEEDED_VERSION,
   restoreRightsSql,
   tablesOf,
   VERSION,
@@ -67,16 +66,7 @@ export async function prepareSchema(
     found = await inspect(schema, statements);
     const hasAdvanced = found.version > before.version ||
       before.isRenamed && !found.isRenamed;
-    if (hasAdvanced) continue;
-    if (found.version < NEEDED_VERSION || found.isRenamed) {
-      throw explained(cause, schema, found);
-    }
-    statements.warn(
-      `the schema "${schema}" lacks the view group_jobs, as this server cannot upgrade it to version ${VERSION} (${
-        messageOf(cause)
-      }). Let an administrator run the SQL of \`devts schema\``,
-    );
-    break;
+    if (!hasAdvanced) throw explained(cause, schema, found);
   }
   const [version, usableSince] = await statements.call(
     "version",

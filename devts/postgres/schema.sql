@@ -1,4 +1,4 @@
--- Version 7 of the schema, written by `deno task schema`: tables and views, then functions, then rights.
+-- Version 6 of the schema, written by `deno task schema`: tables and views, then functions, then rights.
 -- It is for reading. `devts schema` prints the SQL that creates or upgrades a database.
 
 CREATE SCHEMA devts;
@@ -225,58 +225,6 @@ CREATE TABLE devts.fences (
     turn integer NOT NULL,
     is_listed boolean DEFAULT false NOT NULL
 );
-
-CREATE VIEW devts.group_jobs AS
- SELECT (stored.job ->> 'group'::text) AS "group",
-    split_part(keys.feature, '/'::text, 1) AS cluster,
-    "left"(substr(keys.feature, (strpos(keys.feature, '/'::text) + 1)), '-5'::integer) AS queue,
-    substr(COALESCE(rows.long_name, rows.slot), 6) AS id,
-        CASE
-            WHEN ((keys.id, substr(COALESCE(rows.long_name, rows.slot), 6)) IN ( SELECT keys_1.id,
-                (held.value #>> '{}'::text[])
-               FROM (devts.keys keys_1
-                 JOIN devts.rows rows_1 ON ((rows_1.id = keys_1.id))),
-                LATERAL jsonb_array_elements(
-                    CASE
-                        WHEN starts_with(rows_1.slot, 'dworker/'::text) THEN devts.decoded(rows_1.value)
-                        ELSE NULL::jsonb
-                    END) held(value)
-              WHERE ((keys_1.key = 'queue'::text) AND (keys_1.feature ~~ '%/jobs'::text) AND (rows_1.slot >= 'dworker/'::text) AND (rows_1.slot < 'dworker0'::text) AND (jsonb_typeof(held.value) = 'string'::text)))) THEN 'running'::text
-            WHEN (((stored.job ->> 'state'::text) = 'failed'::text) AND ((stored.job ->> 'error'::text) = 'It was cancelled'::text)) THEN 'cancelled'::text
-            ELSE (stored.job ->> 'state'::text)
-        END AS state,
-    devts.decoded(decode((stored.job ->> 'data'::text), 'base64'::text)) AS data,
-    devts.decoded(decode((stored.job ->> 'result'::text), 'base64'::text)) AS result,
-    NULLIF((stored.job ->> 'error'::text), ''::text) AS error,
-    ((stored.job -> 'attempts'::text))::integer AS attempts,
-    NULLIF((stored.job ->> 'key'::text), ''::text) AS key,
-    to_timestamp((((stored.job -> 'added'::text))::double precision / (1000)::double precision)) AS added,
-    to_timestamp((NULLIF(((stored.job -> 'due'::text))::double precision, (0)::double precision) / (1000)::double precision)) AS due,
-    to_timestamp((NULLIF(((stored.job -> 'ended'::text))::double precision, (0)::double precision) / (1000)::double precision)) AS ended
-   FROM (devts.keys
-     JOIN devts.rows ON ((rows.id = keys.id))),
-    LATERAL ( SELECT devts.decoded(rows.value) AS job
-         OFFSET 0) stored
-  WHERE ((keys.key = 'queue'::text) AND (keys.feature ~~ '%/jobs'::text) AND (rows.slot >= 'djob/'::text) AND (rows.slot < 'djob0'::text) AND ((stored.job ->> 'group'::text) <> ''::text))
-UNION ALL
- SELECT (outbox.options ->> 'group'::text) AS "group",
-    outbox.cluster,
-    outbox.queue,
-    outbox.id,
-        CASE
-            WHEN (outbox.error IS NULL) THEN 'outbox'::text
-            ELSE 'refused'::text
-        END AS state,
-    COALESCE(outbox.data, devts.decoded(outbox.bytes)) AS data,
-    NULL::jsonb AS result,
-    outbox.error,
-    0 AS attempts,
-    NULLIF((outbox.options ->> 'key'::text), ''::text) AS key,
-    outbox.added,
-    NULL::timestamp with time zone AS due,
-    NULL::timestamp with time zone AS ended
-   FROM devts.outbox
-  WHERE ((outbox.options ->> 'group'::text) <> ''::text);
 
 CREATE TABLE devts.instance (
     one boolean NOT NULL,
@@ -767,7 +715,7 @@ CREATE FUNCTION devts.call(op text, args text) RETURNS text
     SET plan_cache_mode TO 'force_generic_plan'
     SET extra_float_digits TO '1'
     AS $_$
-declare a jsonb = args; schema_version constant int = 7;
+declare a jsonb = args; schema_version constant int = 6;
 begin
   declare _stack text; _home regnamespace;
   begin

@@ -38,7 +38,6 @@ import { INSERTS } from "./migrations/006_inserts.ts";
 import { PACKS } from "./migrations/006_packs.ts";
 import { KEY_PAGES } from "./migrations/006_pages.ts";
 import { SHORTCUT_FUNCTION, SHORTCUTS } from "./migrations/006_shortcuts.ts";
-import { GROUP_VIEW } from "./migrations/007_groups.ts";
 import { migrationOf, type Part } from "./migrations/part.ts";
 
 interface Migration {
@@ -118,19 +117,9 @@ const MIGRATIONS: readonly Migration[] = [
     sql: migrationOf(6, SIXTH, [...SECOND, ...THIRD, ...FOURTH, ...FIFTH]),
     usableSince: 1,
   },
-  {
-    sql: migrationOf(
-      7,
-      [GROUP_VIEW],
-      [SECOND, THIRD, FOURTH, FIFTH, SIXTH].flat(),
-    ),
-    usableSince: 1,
-  },
 ];
 
-/** The oldest schema version on which a server of this release runs. */
-export const NEEDED_VERSION = 6;
-/** The schema version that this release creates. */
+/** The schema version that this release needs. */
 export const VERSION: number = MIGRATIONS.length;
 /** The first version with the relay. */
 export const RELAY_VERSION = 4;
@@ -210,8 +199,10 @@ export function inspectionSql(schema: string): string {
 /**
  * Returns the statement that applies the missing migrations, and binds a renamed schema to its name. It is a single
  * one, as poolers and drivers treat several in different ways. Servers may run it at the same time.
+ *
+ * @param extra Statements of PL/pgSQL that follow the migrations, with the role that owns the functions.
  */
-export function migrationSql(schema: string): string {
+export function migrationSql(schema: string, extra = ""): string {
   const { functions, entry, version, renamed, rounding } = catalogOf(schema);
   const steps = MIGRATIONS.map(({ sql, usableSince }, i) =>
     `if _version < ${i + 1} then
@@ -256,7 +247,7 @@ end if;
 -- While this waits for a lock, the statements of running servers wait behind it. So it gives way, and retries.
 set local lock_timeout = 200;
 for _attempt in 1..20 loop begin
-${steps.join("\n\n")}
+${steps.join("\n\n")}${extra}
 exit;
 exception when lock_not_available or deadlock_detected then
   if _attempt = 20 then raise; end if;

@@ -14,6 +14,7 @@ import { KeyedObject, objects } from "@devts/node/objects";
 import { StorageError } from "@devts/node/storage";
 import { eventually } from "../../node/tests/_support.ts";
 import { Postgres, POSTGRES_BIN, sql } from "./_server.ts";
+import { GROUP_VIEW } from "./group_view.ts";
 import { FUNCTIONS } from "./migrations/001_functions.ts";
 import { TABLES } from "./migrations/001_tables.ts";
 import { VIEWS } from "./migrations/001_views.ts";
@@ -200,7 +201,7 @@ Deno.test({
       const { message } = await assertRejects(
         () => add(appUrl, "old"),
         StorageError,
-        "from version 1 to 7",
+        "from version 1 to 6",
       );
       assertStringIncludes(message, "devts schema --role ROLE --schema old");
       await sql(url, migrationSql("old"));
@@ -208,32 +209,32 @@ Deno.test({
       await sql(appUrl, "select old.add_job('shop', 'mails', '1')");
     });
 
-    await test.step("such a role runs on version 6, which lacks only a view", async () => {
-      const sixth = migrationSql("sixth").replace(
-        "if _version < 7 then",
+    await test.step("pg_restore --clean takes a dump of 0.7.0 after an upgrade", async () => {
+      const sixth = migrationSql("dumped").replaceAll(
+        /if _version < [7-9] then/g,
         "if false then",
       );
-      await sql(
-        url,
-        `${sixth}; grant usage on schema sixth to app; grant execute on all functions in schema sixth to app`,
-      );
-      assertEquals(await add(appUrl, "sixth"), 1);
-      await assertRejects(() => sql(url, "select from sixth.group_jobs"));
+      await sql(url, sixth);
+      await database.run("pg_dump", "-Fc", "-n", "dumped", "-f", "sixth", url);
+      assertEquals(await add(url, "dumped"), 1);
+      await database.run("pg_restore", "--clean", "-1", "-d", url, "sixth");
+      assertEquals(await add(url, "dumped"), 1);
     });
 
-    await test.step("default privileges show that view only to readers of jobs", async () => {
+    await test.step("default privileges show group_jobs only to readers of jobs", async () => {
       await sql(
         url,
-        `create role analyst; grant select on sixth.jobs to analyst;
-        alter default privileges in schema sixth grant select on tables to app, analyst, public`,
+        `${
+          migrationSql("grouped")
+        }; create role analyst; grant usage on schema grouped to app, analyst;
+        grant select on grouped.jobs to analyst;
+        alter default privileges in schema grouped grant select on tables to app, analyst, public`,
       );
-      await sql(url, migrationSql("sixth"));
-      await sql(
-        url,
-        "grant usage on schema sixth to analyst; set role analyst; select from sixth.group_jobs",
-      );
+      const create = migrationSql("grouped", GROUP_VIEW);
+      await sql(url, `${create}; ${create}`);
+      await sql(url, "set role analyst; select from grouped.group_jobs");
       await assertRejects(
-        () => sql(appUrl, "select from sixth.group_jobs"),
+        () => sql(appUrl, "select from grouped.group_jobs"),
         Error,
         "permission denied",
       );

@@ -1,6 +1,8 @@
-/** Schema version 7 shows the `group` of a job. A further column of `jobs` would break `insert ... select *`. */
-import { IN_OUTBOX, QUEUES, storedJobs } from "./003_jobs.ts";
-import type { Part } from "./part.ts";
+/**
+ * The view that shows the `group` of a job. A further column of `jobs` would break `insert ... select *`. No migration
+ * creates it, as `pg_restore --clean` fails in a schema with an object that its dump lacks.
+ */
+import { IN_OUTBOX, QUEUES, storedJobs } from "./migrations/003_jobs.ts";
 
 /** Puts a column first in a query. */
 function withGroup(query: string, group: string): string {
@@ -12,14 +14,14 @@ const STORED = storedJobs(
   QUEUES,
 );
 
-/** Runs with the schema as `search_path`. */
-export const GROUP_VIEW: Part = {
-  sql: `
+/** Statements of PL/pgSQL that create the view unless it exists. They run with the schema as `search_path`. */
+export const GROUP_VIEW: string = `
+if to_regclass('group_jobs') is null then
 -- The rows of "jobs" that have a group. No such job is packed.
 create view group_jobs as${withGroup(STORED, "job->>'group'")}
   union all${
-    withGroup(IN_OUTBOX, "options->>'group'")
-  } where options->>'group' <> '';
+  withGroup(IN_OUTBOX, "options->>'group'")
+} where options->>'group' <> '';
 
 -- Default privileges must not show jobs to a role that cannot read "jobs".
 declare _reader name;
@@ -31,5 +33,5 @@ begin
     execute format('revoke all on group_jobs from %I', _reader);
   end loop;
 end;
-`,
-};
+end if;
+`;
