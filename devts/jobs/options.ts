@@ -16,9 +16,9 @@ import {
   retryLogLevelOf,
 } from "../work/attempts/failure_log.ts";
 import {
-  checkJitter,
   checkRetryOptions,
   checkRunTimeout,
+  jitterOf,
   type RetryRules,
 } from "../work/attempts/retries.ts";
 import type {
@@ -64,6 +64,7 @@ export interface QueueRules extends RetryRules, DefinedRules {
   readonly perGroup: number;
   readonly ratePerGroup: Rate | null;
   readonly awaitCancelled: boolean | undefined;
+  readonly allowIgnoredFilters: boolean | undefined;
   readonly lease: number;
   readonly retryLogLevel: RetryLogLevel;
   readonly keep: number;
@@ -85,6 +86,7 @@ export const OPTIONS: OptionNames<JobsOptions> = {
   ratePerGroup: true,
   jitter: true,
   awaitCancelled: true,
+  allowIgnoredFilters: true,
   attempts: true,
   backoff: true,
   runTimeout: true,
@@ -174,7 +176,8 @@ export const FILTERS: readonly JobFilter[] = [
  */
 export function rulesOf(options: JobsOptions): QueueRules {
   const { concurrency = Infinity, perKey = 1, attempts = 3 } = options;
-  const { backoff = 1_000, lease = 30_000, maxJobs, jitter } = options;
+  const { backoff = 1_000, lease = 30_000, maxJobs, allowIgnoredFilters } =
+    options;
   const { perGroup = Infinity, ratePerGroup = null, awaitCancelled } = options;
   const limitsGroups = options.perGroup !== undefined || ratePerGroup !== null;
   const { fair = limitsGroups } = options;
@@ -215,8 +218,9 @@ export function rulesOf(options: JobsOptions): QueueRules {
       `${what}with perGroup or ratePerGroup, tenants take turns; remove \`fair: false\``,
     );
   }
-  checkJitter(what, jitter);
-  checkChoice(`${what}awaitCancelled`, awaitCancelled ?? false, [true, false]);
+  for (const name of ["awaitCancelled", "allowIgnoredFilters"] as const) {
+    checkChoice(what + name, options[name] ?? false, [true, false]);
+  }
   return {
     concurrency,
     perKey,
@@ -225,8 +229,9 @@ export function rulesOf(options: JobsOptions): QueueRules {
     ratePerKey,
     perGroup,
     ratePerGroup,
-    jitter,
+    jitter: jitterOf(options.jitter),
     awaitCancelled,
+    allowIgnoredFilters,
     attempts,
     backoff,
     runTimeout,

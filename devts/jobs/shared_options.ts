@@ -14,7 +14,14 @@ export interface SharedOptions {
 /** Returns the options of a queue for other nodes. */
 export function sharedOptions(
   node: string,
-  { maxBytes: _, schema, onFailed, schedules = {}, ...plain }: QueueRules,
+  {
+    maxBytes: _,
+    allowIgnoredFilters: _local,
+    schema,
+    onFailed,
+    schedules = {},
+    ...plain
+  }: QueueRules,
 ): SharedOptions {
   const rules = {
     ...plain,

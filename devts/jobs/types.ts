@@ -93,6 +93,13 @@ export interface JobsOptions extends ObjectsOptions {
    */
   readonly awaitCancelled?: boolean;
   /**
+   * If `false`, `retryAll` and `promoteAll` reject a filter such as `{ key }`, which they cannot apply. If `true`, they
+   * warn, and act on all jobs.
+   *
+   * @default {false if the node has `defaults: "1.0"`, otherwise true}
+   */
+  readonly allowIgnoredFilters?: boolean;
+  /**
    * Time limit of an attempt, in ms. Afterwards its signal aborts, it counts as an error, and its slot and key
    * are free, even if the handler never returns.
    *

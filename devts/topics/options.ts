@@ -14,8 +14,8 @@ import {
   retryLogLevelOf,
 } from "../work/attempts/failure_log.ts";
 import {
-  checkJitter,
   checkRetryOptions,
+  jitterOf,
   type RetryRules,
 } from "../work/attempts/retries.ts";
 import type { Place, RetentionRules } from "./messages.ts";
@@ -156,7 +156,6 @@ export function workerRulesOf(
   const { from = "start", concurrency = isBatched ? 1 : 10 } = options;
   const { batchSize = 100 } = isBatched ? options : { batchSize: 1 };
   checkRetryOptions(what, options);
-  checkJitter(what, options.jitter);
   checkChoice(`${what}doneOnReturn`, doneOnReturn, [true, false]);
   checkCount(`${what}concurrency`, concurrency, 1, MAX_AT_ONCE);
   checkCount(`${what}batchSize`, batchSize, 1, MAX_AT_ONCE);
@@ -167,7 +166,7 @@ export function workerRulesOf(
     batchSize,
     attempts,
     backoff,
-    jitter: options.jitter,
+    jitter: jitterOf(options.jitter),
     runTimeout,
     doneOnReturn,
   };

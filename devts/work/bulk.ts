@@ -18,6 +18,8 @@ const MAX_TICK_AGE = 60_000;
 export interface BulkCall {
   /** A read and a reversible change refuse nothing. A deletion also refuses a bare number, duration, function or past `Date`. */
   readonly effect: "read" | "reversible" | "change" | "delete";
+  /** If `true`, it refuses nothing, whatever its effect. */
+  readonly allowIgnoredFilters?: boolean;
   /** The options that it applies. */
   readonly options?: Readonly<Record<string, unknown>>;
   /** Numbers below this one may be the index of its required argument. */
@@ -39,17 +41,17 @@ export function checkBulk(
   scope: Pick<Scope, "logger" | "wallClock">,
   what: string,
   args: readonly unknown[],
-  { effect, options = {}, indexes = 0 }: BulkCall,
+  { effect, allowIgnoredFilters, options = {}, indexes = 0 }: BulkCall,
 ): void {
   // `map` and `forEach` end their arguments with an index and the array.
   if (Array.isArray(args.at(-1)) && typeof args.at(-2) === "number") return;
   const known = Object.keys(options).join(", ");
   const advice = known && `; it takes only { ${known} }`;
   let doubtful = "";
+  const refuses = !allowIgnoredFilters &&
+    (effect === "change" || effect === "delete");
   const report = (given: string, isClear: boolean): void => {
-    if (isClear && (effect === "change" || effect === "delete")) {
-      throw refusal(what, given + advice);
-    }
+    if (isClear && refuses) throw refusal(what, given + advice);
     doubtful ||= given;
   };
   const isFinal = effect === "delete";

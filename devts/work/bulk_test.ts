@@ -18,7 +18,7 @@ async function call(
 Deno.test("a bulk change refuses a filter that it cannot apply, and changes nothing", async () => {
   await using lab = new Lab();
   await lab.deploy(() => {});
-  const queue = lab.use("mails", jobs());
+  const queue = lab.use("mails", jobs({ allowIgnoredFilters: false }));
   const consumer = lab.use("orders", topic()).consumer("billing");
   await queue.add(1, { delay: 3_600_000 });
   const before = await queue.stats();
@@ -48,7 +48,7 @@ Deno.test("a bulk change refuses a filter that it cannot apply, and changes noth
 Deno.test("a bulk change works as a callback", async () => {
   await using lab = new Lab();
   await lab.deploy(() => {});
-  const queue = lab.use("mails", jobs());
+  const queue = lab.use("mails", jobs({ allowIgnoredFilters: false }));
   const calls: [string, ...unknown[]][] = [
     ["removeAll", "delayed", 1, ["done", "delayed"]],
     ["removeAll", "delayed", 1],
@@ -63,6 +63,16 @@ Deno.test("a bulk change works as a callback", async () => {
     await queue.add(1, { delay: 3_600_000 });
     assertEquals(await call(queue, ...one), 1);
   }
+});
+
+Deno.test("without defaults, retryAll and promoteAll take an event that looks like a filter", async () => {
+  await using lab = new Lab();
+  await lab.deploy(() => {});
+  const queue = lab.use("mails", jobs());
+  await queue.add(1, { delay: 3_600_000 });
+  assertEquals(await call(queue, "retryAll", { since: 5 }), 0);
+  assertEquals(await call(queue, "promoteAll", { id: "smtp" }), 1);
+  assertMatch(lab.log.of("warn").join(), /by `since`, so .* by `id`, so/);
 });
 
 Deno.test("pause warns of a filter, and pauses the whole queue", async () => {

@@ -34,6 +34,8 @@ export interface OptionDefaults {
   readonly awaitCancelled: boolean;
   /** An option of a queue's `retryAll`. */
   readonly includeOrphans: boolean;
+  /** An option of a queue. */
+  readonly allowIgnoredFilters: boolean;
   /** An option of `define.errors`. */
   readonly matchByKey: boolean;
 }
@@ -52,6 +54,7 @@ const ORIGINAL: OptionDefaults = {
   jitter: 0,
   awaitCancelled: false,
   includeOrphans: true,
+  allowIgnoredFilters: true,
   matchByKey: false,
 };
 
@@ -69,6 +72,7 @@ const V1_0: OptionDefaults = {
   jitter: 0.5,
   awaitCancelled: true,
   includeOrphans: false,
+  allowIgnoredFilters: false,
   matchByKey: true,
 };
 

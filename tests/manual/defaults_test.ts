@@ -56,6 +56,7 @@ const TABLE = {
   jitter: [0, 0.5],
   awaitCancelled: [false, true],
   includeOrphans: [true, false],
+  allowIgnoredFilters: [true, false],
   matchByKey: [false, true],
 } satisfies {
   [N in keyof OptionDefaults]: [OptionDefaults[N], OptionDefaults[N]];
@@ -483,6 +484,14 @@ const PROBES: Probes = {
     );
     assert(count === 1 || count === 3);
     return count === 3;
+  },
+
+  async allowIgnoredFilters(defaults, options) {
+    await using node = newNode(defaults);
+    const mails = define.jobs("mails", () => {}, options);
+    const app = mount(node, { mails });
+    await node.start();
+    return await app.mails.retryAll({ since: 0 }).then(() => true, () => false);
   },
 
   async matchByKey(defaults, options) {

@@ -35,7 +35,7 @@ import {
   WAITING,
 } from "../options.ts";
 import { decode, type Payloads } from "../../work/attempts/payloads.ts";
-import { checkBulk } from "../../work/bulk.ts";
+import { type BulkCall, checkBulk } from "../../work/bulk.ts";
 import { jobOf } from "../job_of.ts";
 import { Orphans } from "./orphans.ts";
 import type { QueueClient } from "./queue_client.ts";
@@ -67,6 +67,7 @@ export class QueueControl<T, R> {
   readonly #client: QueueClient;
   readonly #payloads: Payloads;
   readonly #outbox: QueueOutbox | null;
+  readonly #bulkChange: BulkCall;
 
   /** Without `outbox`, the methods see only the jobs that the queue has taken. */
   constructor(
@@ -74,12 +75,14 @@ export class QueueControl<T, R> {
     client: QueueClient,
     payloads: Payloads,
     outbox: QueueOutbox | null,
+    allowIgnoredFilters = internalsOf(scope).node.defaults.allowIgnoredFilters,
   ) {
     this.name = scope.name;
     this.#scope = scope;
     this.#client = client;
     this.#payloads = payloads;
     this.#outbox = outbox;
+    this.#bulkChange = { effect: "change", allowIgnoredFilters };
   }
 
   get(id: string, ...others: unknown[]): Promise<Job<T, R> | null> {
@@ -319,7 +322,7 @@ export class QueueControl<T, R> {
     const what = `Cannot retry the failed jobs of "${this.name}": `;
     return this.#run(what, options, async () => {
       checkBulk(this.#scope, what, options, {
-        effect: "change",
+        ...this.#bulkChange,
         options: RETRY_ALL_OPTIONS,
       });
       const { defaults } = internalsOf(this.#scope).node;
@@ -365,7 +368,7 @@ export class QueueControl<T, R> {
   promoteAll(...others: unknown[]): Promise<number> {
     const what = `Cannot promote the delayed jobs of "${this.name}": `;
     return this.#run(what, others, () => {
-      checkBulk(this.#scope, what, others, { effect: "change" });
+      checkBulk(this.#scope, what, others, this.#bulkChange);
       return this.#changeAll(
         what,
         (cursor) => this.#client.queue.promoteSome(cursor),

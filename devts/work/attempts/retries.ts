@@ -1,4 +1,6 @@
 /** Decides whether and when a handler that has thrown runs again. */
+import type { Logger } from "@devts/node";
+import { warnWithLine } from "@devts/node/internal";
 import { checkNumber, MAX_DELAY } from "./checks.ts";
 import { PermanentError, RetryLater } from "./errors.ts";
 
@@ -60,9 +62,17 @@ export function retryAfter(
   return { attempts, delay: Math.ceil(delay * (1 + jitter * random())) };
 }
 
-/** @throws {RangeError} If the option `jitter` is given, and is out of its range. */
-export function checkJitter(what: string, jitter: unknown): void {
-  if (jitter !== undefined) checkNumber(`${what}jitter`, jitter, 0, 1);
+/** Returns the option `jitter` if it is valid. Settings that a program shares with other libraries may have any value there. */
+export function jitterOf(jitter: unknown): number | undefined {
+  return typeof jitter === "number" && jitter >= 0 && jitter <= 1
+    ? jitter
+    : undefined;
+}
+
+/** Warns if the option `jitter` is ignored. */
+export function warnOfJitter(logger: Logger, jitter: unknown): void {
+  if (jitter === jitterOf(jitter)) return;
+  warnWithLine(logger, "`jitter` has no effect: pass a number from 0 to 1");
 }
 
 /**
