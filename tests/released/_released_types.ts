@@ -208,6 +208,15 @@ export function retryAfter(
   return repair.then(mails.retryAll);
 }
 
+/** Passes `retry` as a callback. */
+export function retryEach(
+  orders: Workflow<string, void>,
+  ids: Set<string>,
+): void {
+  ids.forEach(orders.retry.bind(orders));
+  [...ids].map(orders.retry);
+}
+
 declare function withLogging<A extends unknown[], R>(
   call: (...args: A) => R,
 ): (...args: A) => R;
