@@ -8,6 +8,7 @@ import { dirname, resolve } from "node:path";
 import process, { platform, versions } from "node:process";
 import type { DatabaseSync, StatementSync } from "node:sqlite";
 import { clearInterval, setInterval } from "node:timers";
+import { syncFile } from "../../common/sync_file.ts";
 import { packRows } from "../packed.ts";
 import { columnsOf, ensureTable } from "./checksums.ts";
 import { explain, type Failure, failureOf, Refusal } from "./errors.ts";
@@ -255,7 +256,7 @@ export class SqliteDatabase {
     }
   }
 
-  /** Resolves to three flags: the table follows a clean exit (see `clean_exits.ts`), the file has had a deletion, and this call has accepted a loss. */
+  /** Resolves to four flags: the table follows a clean exit (see `clean_exits.ts`), the file has had a deletion, this call has accepted a loss, and it has dropped the log of an empty file. */
   async #open(
     { path, cluster, name, acceptLoss }: Question & { readonly op: "open" },
   ): Promise<Uint8Array<ArrayBuffer> | null> {
@@ -270,6 +271,7 @@ export class SqliteDatabase {
       columns.length > 0 && owner.followsExit(name),
       owner.hasDeleted,
       isFirst && owner.hasLostCommits,
+      isFirst && owner.hadOrphanedLog,
     ];
     if (columns.length === 0) await this.#ensureTable(name);
     // On a full disk, the data can still be read. The scan tries again, and reports a failure.
@@ -570,10 +572,7 @@ async function removeAll(files: readonly string[]): Promise<void> {
 async function sync(path: string, flags: string): Promise<void> {
   const file = await open(path, flags);
   try {
-    // With Yarn's Plug'n'Play, `file.sync` throws.
-    await new Promise<void>((resolve, reject) =>
-      fsync(file.fd, (error) => error ? reject(error) : resolve())
-    );
+    await syncFile(file, fsync);
   } finally {
     await file.close();
   }
