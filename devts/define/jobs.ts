@@ -69,7 +69,9 @@ export interface JobDataOptions<T> extends DefinedJobsOptions {
   readonly schedules?: Readonly<
     Record<
       string,
-      Partial<ScheduleOptions<unknown>> & { readonly cron: string }
+      Partial<ScheduleOptions<unknown>> & Pick<AddOptions, "group"> & {
+        readonly cron: string;
+      }
     >
   >;
 }

@@ -49,7 +49,9 @@ export interface DefinedRules {
   readonly schedules?: Readonly<
     Record<
       string,
-      Partial<ScheduleOptions<unknown>> & { readonly cron: string }
+      Partial<ScheduleOptions<unknown>> & Pick<AddOptions, "group"> & {
+        readonly cron: string;
+      }
     >
   >;
 }
@@ -140,7 +142,9 @@ export const LIST_OPTIONS: OptionNames<ListOptions> = {
   limit: true,
 };
 
-export const SCHEDULE_OPTIONS: OptionNames<ScheduleOptions<unknown>> = {
+export const SCHEDULE_OPTIONS: OptionNames<
+  ScheduleOptions<unknown> & Pick<AddOptions, "group">
+> = {
   data: true,
   timeZone: true,
   missed: true,

@@ -219,13 +219,10 @@ export interface ScheduleOptions<T> {
    * @default {"allow"}
    */
   readonly overlap?: "allow" | "skip";
-  /** The tenant of the jobs, in a queue with `fair`. */
-  readonly group?: string;
 }
 
 /** A schedule, as {@linkcode Jobs.schedules} returns it. */
-export interface JobSchedule<T>
-  extends Required<Omit<ScheduleOptions<T>, "group">> {
+export interface JobSchedule<T> extends Required<ScheduleOptions<T>> {
   /** The tenant of its jobs, if it has one. */
   readonly group?: string;
   /** Name of the schedule. */
@@ -652,13 +649,14 @@ export interface Jobs<T, R, S = R, I = T> {
   schedule(
     name: string,
     cron: string,
-    options: ScheduleOptions<I>,
+    options: ScheduleOptions<I> & Pick<AddOptions, "group">,
   ): Promise<void>;
   /** Adds a job without data at each time of a cron expression. A schedule of the same name is replaced. */
   schedule(
     name: string,
     cron: string,
-    ...options: undefined extends T ? [options?: Partial<ScheduleOptions<I>>]
+    ...options: undefined extends T
+      ? [options?: Partial<ScheduleOptions<I>> & Pick<AddOptions, "group">]
       : [options: never]
   ): Promise<void>;
   /**

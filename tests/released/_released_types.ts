@@ -6,7 +6,12 @@ import {
   type DefinedJobsOptions,
   type JobsDefinition,
 } from "@devts/devts/define";
-import type { Effects, Jobs } from "@devts/devts/jobs";
+import type {
+  Effects,
+  Jobs,
+  JobSchedule,
+  ScheduleOptions,
+} from "@devts/devts/jobs";
 import {
   KeyedObject,
   type Remote,
@@ -206,6 +211,13 @@ export function retryAfter(
   mails: Jobs<string, void>,
 ): Promise<number> {
   return repair.then(mails.retryAll);
+}
+
+/** A schedule has all its options. */
+export function optionsOf(
+  schedule: JobSchedule<string>,
+): Required<ScheduleOptions<string>> {
+  return schedule;
 }
 
 /** Passes `retry` as a callback. */

@@ -45,6 +45,7 @@ import type { QueueOutbox } from "./queue_outbox.ts";
 import { type Schedule, tenantOf } from "../rows.ts";
 import { TOO_MANY_SCHEDULES } from "../owner/schedule.ts";
 import type {
+  AddOptions,
   Job,
   JobFilter,
   JobSchedule,
@@ -483,7 +484,7 @@ export class QueueControl<T, R> {
   schedule(
     name: string,
     cron: string,
-    options: Partial<ScheduleOptions<T>> = {},
+    options: Partial<ScheduleOptions<T>> & Pick<AddOptions, "group"> = {},
     ...others: unknown[]
   ): Promise<void> {
     const what = `Cannot schedule ${quoted(name)} in "${this.name}": `;

@@ -125,7 +125,7 @@ export class Inputs {
   schedule(
     name: string,
     source: string,
-    options: Partial<ScheduleOptions<unknown>>,
+    options: Partial<ScheduleOptions<unknown>> & Pick<AddOptions, "group">,
     since = this.#scope.wallClock(),
   ): Schedule {
     const what = `Cannot schedule ${quoted(name)} in "${this.#scope.name}": `;
