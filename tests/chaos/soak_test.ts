@@ -23,8 +23,8 @@ const RATE = Number(Deno.env.get("RATE") ?? 20);
 /** Time between two samples, in ms, and samples between two deploys. */
 const INTERVAL = 30_000;
 const DEPLOY_EVERY = 4;
-/** Samples that a soak needs for its first third to cover the longest retention. */
-const MIN_SAMPLES = 90;
+/** Shortest soak whose first third covers the time for which finished work and ids stay. */
+const MIN_SECONDS = 2_700;
 
 const old = await sharedCheckoutOf(PREVIOUS);
 
@@ -86,8 +86,8 @@ function growing(samples: readonly Sample[]): string[] {
       )
     );
     console.log(`${name}: ${Math.round(before)}, then ${Math.round(after)}`);
-    // Steady growth gives a factor of 1.5. Small tables vary with the moment of the sample.
-    return after > 1.2 * before + (name.startsWith("rows") ? 10 * RATE : 2);
+    // Steady growth gives a factor of 1.5. Small tables vary, and each kill leaves some receipts that stay for days.
+    return after > 1.2 * before + (name.startsWith("rows") ? 200 : 2);
   });
 }
 
@@ -141,7 +141,7 @@ async function soak(
     Number(propertiesOf(await client.ask("totals")).booked) >= placed
   );
   assertEquals(await client.ask("totals"), { paid: placed, booked: placed });
-  if (samples.length >= MIN_SAMPLES) assertEquals(growing(samples), []);
+  if (SECONDS >= MIN_SECONDS) assertEquals(growing(samples), []);
   else if (SECONDS > 0) console.log("Too short to check for growth");
   return placed;
 }
