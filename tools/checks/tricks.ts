@@ -98,6 +98,12 @@ export const ALLOWED: readonly Allowed[] = [
     "`once` refuses statements on the pool, and no library has a hook for that.",
   ],
   [
+    "devts/postgres/libraries/sql.ts",
+    "patch",
+    1,
+    "On a busy pool, postgres.js 3 would leave the `begin` of `once` open, so `once` sends that query itself.",
+  ],
+  [
     "devts/postgres/libraries/drizzle.ts",
     "patch",
     1,

@@ -32,6 +32,8 @@ export interface Begun {
   readonly isPipelined?: boolean;
   /** `true` if `begin` travels with the next statement, although a subclass of the client may look for it. */
   readonly hidesBegin?: boolean;
+  /** `true` if the library is known to send `commit` only once. Otherwise, devts asks the database for the outcome. */
+  readonly isCommitReliable?: boolean;
   /** Runs the statements of devts, which do not pass the gate. */
   readonly query: Query;
   /** `true` if a statement costs less without parameters, as the driver prepares none. */
@@ -71,6 +73,8 @@ export interface PoolMethod {
   readonly pool?: object;
   /** Returns that object for a call that uses a pool, and otherwise `null`. The default returns `self`. */
   readonly poolOf?: (self: Properties, argument: unknown) => object | null;
+  /** Is called before the method, if the call belongs to a transaction of `once`. */
+  readonly beforeUse?: (self: Properties) => void;
 }
 
 /** The adapter of a library. */

@@ -16,6 +16,10 @@ import {
  * the database refuses its next statement, which ends it.
  */
 const FAIL = "do 'begin raise ''once() rolls this transaction back''; end'";
+/** Drops all savepoints, and keeps a transaction open. A rollback to one of them would undo `FAIL`. */
+const RESTART = "rollback and chain";
+/** The property of a transaction with its id, and with those of all open levels. */
+const SCOPE = Symbol.for("prisma.client.transaction.scope_context");
 /** The default size of a pool of pg. */
 const PG_SIZE = 10;
 /** Longest delay of a timer, in ms. */
@@ -50,17 +54,6 @@ export const PRISMA: Library = {
     const view = withoutTimeout(database, (time) => taken = time);
     return invoke(view, "$transaction", (transaction: Properties) => {
       const gate = new Gate();
-      const query = queryIn(transaction);
-      // The gate only counts: each operation begins with a property such as `user` or `$executeRaw`.
-      const given = new Proxy(transaction, {
-        get(target, name): unknown {
-          gate.admit();
-          return Reflect.get(target, name);
-        },
-      });
-      // Prisma skips a statement, and resolves, if an earlier one of the same turn has failed.
-      const probe = (): Promise<unknown> =>
-        query(FAIL).then(() => Promise.reject(endedError()));
       const limit = taken ?? NEVER;
       const expiry = new AbortController();
       // As in Prisma, this is real time, also in a test with a virtual clock.
@@ -69,25 +62,81 @@ export const PRISMA: Library = {
         limit,
       )
         .unref();
-      return body({
-        given,
-        gate,
-        query,
-        probe,
-        expired: expiry.signal,
-        expiresUnseen: taken === undefined,
-      })
+      return runCallback(transaction, gate, (given) =>
+        body({
+          given,
+          gate,
+          query: queryIn(transaction),
+          probe: () => fail(transaction),
+          expired: expiry.signal,
+          expiresUnseen: taken === undefined,
+        }))
         .finally(() => clearTimeout(timer));
     });
   },
-  unwrap(error) {
-    // This is Prisma's code for a serialization failure or a deadlock.
-    if (error.code === "P2034") return { code: "40001" };
-    const meta = at(error, "meta");
-    const cause = at(propertiesOf(meta.driverAdapterError ?? error), "cause");
-    return { code: cause.originalCode ?? meta.code };
-  },
+  unwrap,
 };
+
+/** Returns true if a nested transaction inside this one is still open. */
+function hasNested(transaction: Properties): boolean {
+  const scope = propertiesOf(Reflect.get(transaction, SCOPE));
+  const { stack } = at(scope, "scopeState");
+  return Array.isArray(stack) && stack.at(-1) !== scope.scopeId;
+}
+
+/** Makes a transaction fail for good, so that even a `commit` rolls it back. Always rejects. */
+async function fail(transaction: Properties): Promise<never> {
+  const query = queryIn(transaction);
+  try {
+    // In a test, `RESTART` would also roll back a transaction of the application around this one.
+    await query(hasNested(transaction) ? `${RESTART}; ${FAIL}` : FAIL);
+  } catch (error) {
+    // A prepared statement takes only one command.
+    if (unwrap(propertiesOf(error)).code !== "42601") throw error;
+    await query(RESTART);
+    await query(FAIL);
+  }
+  // Prisma skips a statement, and resolves, if an earlier one of the same turn has failed.
+  throw endedError();
+}
+
+/**
+ * Runs the callback of a transaction, or of a nested one. If it ends before one inside it, Prisma rolls back level by
+ * level, and the success of the inner callback can then commit the outermost level. So the transaction fails first.
+ */
+async function runCallback(
+  transaction: Properties,
+  gate: Gate,
+  callback: (given: Properties) => unknown,
+): Promise<unknown> {
+  const given = new Proxy(transaction, {
+    get(target, name): unknown {
+      // Here, the gate only counts: each operation begins with a property such as `user` or `$executeRaw`.
+      gate.admit();
+      const value: unknown = Reflect.get(target, name);
+      if (name !== "$transaction" || typeof value !== "function") return value;
+      return (work: unknown, ...options: unknown[]): unknown => {
+        const nested = typeof work !== "function"
+          ? work
+          : (inner: Properties) => runCallback(inner, gate, (one) => work(one));
+        return gate.pass(() => value.call(given, nested, ...options));
+      };
+    },
+  });
+  try {
+    return await callback(given);
+  } finally {
+    if (hasNested(transaction)) await fail(transaction).catch(() => {});
+  }
+}
+
+function unwrap(error: Properties): Properties {
+  // This is Prisma's code for a serialization failure or a deadlock.
+  if (error.code === "P2034") return { code: "40001" };
+  const meta = at(error, "meta");
+  const cause = at(propertiesOf(meta.driverAdapterError ?? error), "cause");
+  return { code: cause.originalCode ?? meta.code };
+}
 
 /**
  * At its time limit, Prisma rolls back at once, and the rest of a nested write then commits by itself. This view of a

@@ -1,5 +1,9 @@
 /** The adapter of postgres.js, and of `Bun.SQL`, which has the same interface. */
-import { type Properties, propertiesOf } from "@devts/node/internal";
+import {
+  outsideSections,
+  type Properties,
+  propertiesOf,
+} from "@devts/node/internal";
 import { endedError, Gate } from "./gate.ts";
 import {
   at,
@@ -40,6 +44,7 @@ export const SQL: Library = {
       name: "handle",
       pool: at(query, "handler"),
       poolOf: (one) => one.executed ? null : at(one, "handler"),
+      beforeUse: reserveFirst,
     };
   },
   async transact(pool, body) {
@@ -51,6 +56,38 @@ export const SQL: Library = {
     }
   },
 };
+
+/**
+ * Version 3 reserves the connection of a `begin` in the query's option `onexecute`, and skips that if the query fills
+ * a pipeline or a socket. The pool's next statements then run in a transaction that nobody commits. So a harmless query
+ * goes first, until one gets that call. `sql.reserve()` is no alternative: it can wait forever, and reports no lost
+ * connection.
+ */
+function reserveFirst(begin: Properties): void {
+  const options = at(begin, "options");
+  const { constructor, handler } = begin;
+  if (!has(options, "onexecute")) return;
+  async function send(): Promise<void> {
+    let connection: Properties | undefined;
+    // As this returns nothing, the pool sends no further query there until this one has ended.
+    const onexecute = (one: Properties): void => void (connection = one);
+    while (!connection) {
+      const args = [["select 1"], [], handler, null, {
+        simple: true,
+        onexecute,
+      }];
+      await invoke(Reflect.construct(constructor, args), "forEach", () => {
+        if (!connection) return;
+        invoke(options, "onexecute", connection);
+        invoke(connection, "execute", begin);
+      });
+    }
+  }
+  Object.assign(begin, {
+    handler: () =>
+      outsideSections(send).catch((error) => invoke(begin, "reject", error)),
+  });
+}
 
 /** A transaction has `savepoint`, and a reserved connection `release`. */
 function isPool(value: Properties): boolean {
@@ -96,12 +133,15 @@ function gated(sql: Properties, gate: Gate): Properties {
       typeof target === "function" &&
       gatedQuery(target.apply(self, args), gate),
     get(target, name): unknown {
-      if (name === "savepoint") {
+      const value: unknown = Reflect.get(target, name);
+      if (typeof value !== "function") return value;
+      // In version 4, `begin` of a transaction also makes a savepoint.
+      if (name === "savepoint" || name === "begin") {
         return (...args: unknown[]) =>
-          gate.pass(() => savepoint(target, args, gate));
+          gate.pass(() => savepoint(target, name, args, gate));
       }
-      if (name !== "unsafe" && name !== "file") {
-        return Reflect.get(target, name);
+      if (name !== "unsafe" && name !== "file" && name !== "batch") {
+        return value;
       }
       return (...args: unknown[]) =>
         gatedQuery(invoke(target, name, ...args), gate);
@@ -178,7 +218,12 @@ function gatedStream(
 }
 
 /** The library never learns that a callback has ended behind a closed gate, as it would send `rollback to`. */
-function savepoint(sql: Properties, args: unknown[], gate: Gate): unknown {
+function savepoint(
+  sql: Properties,
+  method: string,
+  args: unknown[],
+  gate: Gate,
+): unknown {
   const late = Promise.withResolvers<never>();
   const wrapped = args.map((work) =>
     typeof work !== "function" ? work : async (inner: Properties) => {
@@ -193,5 +238,5 @@ function savepoint(sql: Properties, args: unknown[], gate: Gate): unknown {
       }
     }
   );
-  return Promise.race([invoke(sql, "savepoint", ...wrapped), late.promise]);
+  return Promise.race([invoke(sql, method, ...wrapped), late.promise]);
 }

@@ -12,10 +12,10 @@ import {
   propertiesOf,
 } from "@devts/node/internal";
 import { gateOf } from "../libraries/gate.ts";
-import type { Begun, Library } from "../libraries/library.ts";
+import type { Begun, Library, PoolMethod } from "../libraries/library.ts";
 import { libraryOf } from "../transactions.ts";
 import { drain } from "./drain.ts";
-import { withoutPool } from "./pool_guard.ts";
+import { withBeforeUse, withoutPool } from "./pool_guard.ts";
 import {
   type Backend,
   failureSql,
@@ -83,6 +83,7 @@ class Run<T> {
   readonly #context: Context;
   readonly #plan: Plan<T>;
   readonly #library: Library;
+  readonly #poolMethod: PoolMethod | undefined;
   /** Rejects if the caller should not wait for the library any more. */
   readonly #givenUp = Promise.withResolvers<never>();
   /** Fails the current phase: the wait for a connection, or the work. It has no effect on a commit. */
@@ -96,25 +97,29 @@ class Run<T> {
     this.#context = context;
     this.#plan = plan;
     this.#library = libraryOf(plan.database);
+    this.#poolMethod = this.#library.poolMethod?.(propertiesOf(plan.database));
   }
 
   async result(): Promise<T> {
     const { database, signal } = this.#plan;
     signal.throwIfAborted();
+    const transact = async (): Promise<unknown> =>
+      await this.#library.transact(
+        propertiesOf(database),
+        (one) => this.#body(one),
+      );
     const abort = (): void => this.#fail(signal.reason);
     signal.addEventListener("abort", abort);
     try {
       await Promise.race([
         this.#givenUp.promise,
-        inSection(this, async () =>
-          await this.#library.transact(
-            propertiesOf(database),
-            (one) => this.#body(one),
-          )),
+        inSection(this, () => withBeforeUse(this.#poolMethod, transact)),
       ]);
       if (this.#done) return this.#done.value;
-      // Knex resolves after a `rollback()` of the work.
-      throw new Error("Cannot commit once(): its work has rolled back");
+      // Knex resolves after a `commit()` or a `rollback()` of the work.
+      throw new Error(
+        "Cannot commit once(): its work has ended the transaction. Leave commit and rollback to once()",
+      );
     } catch (error) {
       // If the connection was cut, its backend may still run a statement.
       this.#fail(error);
@@ -128,7 +133,7 @@ class Run<T> {
   }
 
   async #body(begun: Begun): Promise<void> {
-    const { database, signal, work, interrupt } = this.#plan;
+    const { signal, work, interrupt } = this.#plan;
     // A wrapper of the application may repeat its callback.
     this.#cancelLimit?.();
     signal.throwIfAborted();
@@ -142,9 +147,8 @@ class Run<T> {
     };
     const { expired } = begun;
     expired?.addEventListener("abort", () => this.#fail(expired.reason));
-    const method = this.#library.poolMethod?.(propertiesOf(database));
     const working = withoutPool(
-      method,
+      this.#poolMethod,
       begun.gate,
       () =>
         work(begun).then(resolve, (error) => {

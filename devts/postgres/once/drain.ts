@@ -14,6 +14,8 @@ const PATIENCE = 200;
 const CANCELS = 5;
 /** Length of each wait after the first `2 * CANCELS`, in ms. */
 const LONG_PATIENCE = 2_000;
+/** The errors with which the database answers a probe: its transaction has ended or failed, or the probe fails it. */
+const ANSWERS = ["25P01", "25P02", "P0001"];
 
 /** Resolves to `"drained"` once the database has answered all statements, and to `"lost"` if it never will. */
 export async function drain(
@@ -68,7 +70,7 @@ async function sendProbe(
   try {
     await (begun.probe?.() ?? begun.query("select 1"));
   } catch (error) {
-    if (!["25P02", "P0001"].includes(stateOf(library, error))) return "dropped";
+    if (!ANSWERS.includes(stateOf(library, error))) return "dropped";
   }
   return "answered";
 }

@@ -45,7 +45,13 @@ import { endedError } from "../libraries/gate.ts";
 import type { Begun, Library } from "../libraries/library.ts";
 import { adoptPool } from "../libraries/pg.ts";
 import { arrayOf, idOf, packName } from "./receipt_ids.ts";
-import { checkWhole, outsideError, partialError, statusOf } from "./partial.ts";
+import {
+  checkWhole,
+  outsideError,
+  partialError,
+  readStatus,
+  statusOf,
+} from "./partial.ts";
 import { integer, nullable } from "../results.ts";
 import { newToken, type Token, type Tokens } from "./tokens.ts";
 import { libraryOf, noPool, stateOf, WRAPPER } from "../transactions.ts";
@@ -201,6 +207,9 @@ export class EffectCall {
           throw new Error(
             "Cannot commit once(): a wrapper of its transaction has rolled back, or caught an error of SQL",
           );
+        }
+        if (one.phase === "committing" && !one.begun?.isCommitReliable) {
+          await this.#confirm(one);
         }
         return this.#committed(one, result);
       } catch (error) {
@@ -434,6 +443,20 @@ export class EffectCall {
     one.hasRemainder = /^\d+$/.test(id);
     throw new TypeError(
       "Cannot commit once(): its work has ended the transaction. Leave commit and rollback to once()",
+    );
+  }
+
+  /** Throws if the database has rolled back a transaction that its library reports as committed. */
+  async #confirm(one: Try): Promise<void> {
+    const { database } = this.#context;
+    const status = await readStatus(database, one.id).catch(() => "unknown");
+    // In a test, a wrapper of the application may keep the transaction open.
+    if (status === "committed" || status === "in progress") return;
+    if ((await this.#lookUp(one)).length === this.#ids.length) return;
+    // After a failover, the owner lets the handler run again.
+    if (database.instance.number !== one.instance) return;
+    throw new Error(
+      "Cannot commit once(): its library has reported a commit, but PostgreSQL has rolled back. Behind a pooler, give postgres.js the option prepare: false. With Prisma, await each nested transaction",
     );
   }
 

@@ -13,6 +13,18 @@ import type { PoolMethod } from "../libraries/library.ts";
 
 /** The objects with a wrapped method. */
 const guarded = new WeakSet<object>();
+/** Marks the section in which a library runs a transaction of `once`. */
+const TRANSACTING = {};
+
+/** Runs work as a section, in which the library's uses of the pool pass `beforeUse`. */
+export function withBeforeUse<T>(
+  method: PoolMethod | undefined,
+  work: () => Promise<T>,
+): Promise<T> {
+  return method?.beforeUse && guard(method)
+    ? inSection(TRANSACTING, work)
+    : work();
+}
 
 /** Runs work as a section, during which its own statements on the pool throw. Those of other code do not. */
 export function withoutPool<T>(
@@ -26,7 +38,7 @@ export function withoutPool<T>(
 
 /** Wraps a method, and returns its object; `null` if that lacks the method. */
 function guard(
-  { owner, name, poolOf = (self) => self }: PoolMethod,
+  { owner, name, poolOf = (self) => self, beforeUse }: PoolMethod,
 ): object | null {
   const own = propertiesOf(owner);
   const method = own[name];
@@ -38,10 +50,13 @@ function guard(
     writable: true,
     value(this: Properties, ...args: unknown[]): unknown {
       const pool = poolOf(this, args[0]);
-      if (!pool || !isInSection(pool)) return method.apply(this, args);
-      throw new TypeError(
-        "Cannot use the pool inside once(): the statement would run outside of its transaction, and again in each attempt. Use the transaction that the function gets, or move the statement before once()",
-      );
+      if (pool && isInSection(pool)) {
+        throw new TypeError(
+          "Cannot use the pool inside once(): the statement would run outside of its transaction, and again in each attempt. Use the transaction that the function gets, or move the statement before once()",
+        );
+      }
+      if (pool && beforeUse && isInSection(TRANSACTING)) beforeUse(this);
+      return method.apply(this, args);
     },
   });
   return own;

@@ -100,7 +100,11 @@ export function connectedSql(sql: postgresJs.Sql): Connected {
     sql,
     (tx, text) => typed<postgresJs.TransactionSql>()(tx)`${tx.unsafe(text)}`,
     () => sql.end({ timeout: 0.1 }),
-    (tx, work) => tx.savepoint(work),
+    // Only postgres.js 4 has `batch`, and a nested `begin`. Drizzle uses its `savepoint`.
+    (tx, work) =>
+      "batch" in tx && "begin" in tx && typeof tx.begin === "function"
+        ? tx.begin(work)
+        : tx.savepoint(work),
   );
 }
 

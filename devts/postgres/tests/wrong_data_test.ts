@@ -17,9 +17,19 @@ import { workflow } from "@devts/devts/workflows";
 import { propertiesOf } from "@devts/node/internal";
 import { KeyedObject, objects } from "@devts/node/objects";
 import { Log } from "../../../node/tests/_support.ts";
-import { PrismaClient, prismaClient } from "../_prisma.ts";
+import {
+  PrismaClient,
+  prismaClient,
+  type PrismaTransaction,
+} from "../_prisma.ts";
 import { DatabaseAddress } from "../_proxy.ts";
-import { Postgres, POSTGRES_BIN, sql } from "../_server.ts";
+import {
+  PgBouncer,
+  PGBOUNCER_BIN,
+  Postgres,
+  POSTGRES_BIN,
+  sql,
+} from "../_server.ts";
 import { at, invoke } from "../libraries/library.ts";
 import { postgres, type PostgresStorage } from "../mod.ts";
 import { grantSql, migrationSql } from "../schema.ts";
@@ -250,6 +260,99 @@ Deno.test({
         );
       }
       assertEquals(await trial.open(), 0);
+    });
+
+    await test.step("a begin that would fill a pipeline of postgres.js leaves no transaction open", async () => {
+      for (const wrap of [(one: postgresJs.Sql) => one, drizzleSql]) {
+        const client = newSql(stack, url, { max: 2 });
+        const db = wrap(client);
+        // The default pipeline of each connection is full after 101 statements.
+        const insert = (): Promise<unknown>[] =>
+          Array.from(
+            { length: 100 },
+            () =>
+              client.unsafe("insert into sales values (gen_random_uuid())")
+                .execute(),
+          );
+        await Promise.all(insert());
+        await trial.job((once) =>
+          Promise.all([...insert(), ...insert(), once(db, () => {})])
+        ).result;
+        await Promise.all(insert());
+        assertEquals(await trial.open(), 0);
+        assertEquals(
+          (await trial.sql("delete from sales returning 1")).length,
+          400,
+        );
+      }
+    });
+
+    await test.step({
+      name: "a commit that PgBouncer turns into a rollback is no success",
+      ignore: !PGBOUNCER_BIN,
+      async fn() {
+        await using pooler = await PgBouncer.start(server);
+        await using clients = new AsyncDisposableStack();
+        const db = drizzleSql(newSql(clients, pooler.url, { max: 1 }));
+        const sell = (): Promise<unknown> =>
+          trial.job((once) =>
+            once(db, async (tx) => void await tx.execute(SELL))
+          ).result;
+        await sell();
+        await trial.sql("delete from sales");
+        // This takes the only backend that knows the prepared `commit`.
+        const other = clients.adopt(
+          new pg.Client(pooler.url),
+          (one) => one.end(),
+        );
+        await other.connect();
+        await other.query("begin");
+        await assertRejects(sell, Error, "prepare: false");
+        await other.query("rollback");
+        assertEquals(await trial.sold(), "");
+      },
+    });
+
+    await test.step("a nested transaction of Prisma that outlasts its parent commits nothing", async () => {
+      /** Begins a nested transaction, which returns while Prisma rolls back to the first savepoint. */
+      async function leaveOpen(tx: PrismaTransaction): Promise<void> {
+        const begun = Promise.withResolvers<void>();
+        nested = tx.$transaction(() => (begun.resolve(), undoing.promise))
+          .catch(() => {});
+        await begun.promise;
+      }
+      let undoing = Promise.withResolvers<void>();
+      let nested: Promise<unknown> | undefined;
+      const endings: ((tx: PrismaTransaction) => Promise<unknown>)[] = [
+        (tx) => leaveOpen(tx).then(() => Promise.reject(new Error("undone"))),
+        leaveOpen,
+        (tx) => tx.$transaction(leaveOpen).catch(() => {}),
+      ];
+      // A prepared statement has only one command.
+      for (const prepares of [false, true]) {
+        const adapter = new PrismaPg({ connectionString: url }, {
+          statementNameGenerator({ sql }) {
+            if (/^ROLLBACK TO .*_0$/.test(sql)) undoing.resolve();
+            return prepares ? crypto.randomUUID() : "";
+          },
+        });
+        const db = stack.adopt(
+          new PrismaClient({ adapter }),
+          (one) => one.$disconnect(),
+        );
+        for (const end of endings) {
+          undoing = Promise.withResolvers();
+          const { result } = trial.job((once) =>
+            once(db, async (tx) => {
+              await tx.$executeRawUnsafe(SELL);
+              await end(tx);
+            })
+          );
+          await assertRejects(() => result);
+          await nested;
+          assertEquals(await trial.sold(), "");
+        }
+      }
     });
 
     await test.step("a nested write of Prisma ends at the default time limit, also with an extension", async () => {
