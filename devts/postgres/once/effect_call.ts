@@ -208,9 +208,7 @@ export class EffectCall {
             "Cannot commit once(): a wrapper of its transaction has rolled back, or caught an error of SQL",
           );
         }
-        if (one.phase === "committing" && !one.begun?.isCommitReliable) {
-          await this.#confirm(one);
-        }
+        await this.#confirm(one);
         return this.#committed(one, result);
       } catch (error) {
         const answer = await this.#failed(one, error);
@@ -449,6 +447,7 @@ export class EffectCall {
   /** Throws if the database has rolled back a transaction that its library reports as committed. */
   async #confirm(one: Try): Promise<void> {
     const { database } = this.#context;
+    if (one.phase !== "committing" || one.begun?.isCommitReliable) return;
     const status = await readStatus(database, one.id).catch(() => "unknown");
     // In a test, a wrapper of the application may keep the transaction open.
     if (status === "committed" || status === "in progress") return;

@@ -180,8 +180,12 @@ const SCENARIOS: Readonly<Record<string, Scenario>> = {
       const helper = async (tx: Tx): Promise<void> => {
         for (let n = 0; n < 1_000; n++) await sell(tx, `${n}`);
       };
-      const { result } = trial.call((tx) => void helper(tx).catch(() => {}));
-      await assert.rejects(result, /still sends statements/);
+      const inSavepoint = async (tx: Tx): Promise<unknown> =>
+        await tx.savepoint(helper);
+      for (const branch of [helper, inSavepoint]) {
+        const { result } = trial.call((tx) => void branch(tx).catch(() => {}));
+        await assert.rejects(result, /still sends statements/);
+      }
     },
   },
   "a failure after an inner commit also fails the repeat": {
