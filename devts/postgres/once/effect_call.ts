@@ -27,6 +27,7 @@ import {
   SLOW_BEGIN,
   SLOW_EXCLUSIVE,
   warnOfBegin,
+  warnOfCommit,
   warnOfConflicts,
   warnOfExclusive,
   warnOfInherited,
@@ -543,6 +544,14 @@ export class EffectCall {
       ),
     ]);
     if (hasReturned && !one.hasRemainder) return null;
+    const isSqlError = /^[0-9A-Z]\d[0-9A-Z]{3}$/.test(
+      stateOf(this.#library, cause),
+    );
+    // No statement is known to be missing, so it may have committed all of its SQL.
+    if (!strict && !hasReturned && !isSqlError && !this.#signal.aborted) {
+      warnOfCommit(node);
+      return null;
+    }
     const mark = (isPartial: boolean): Promise<unknown> =>
       database.read(sql.mark(one.fresh, isPartial), integer).catch((error) =>
         warnOfUnmarked(node, error)

@@ -96,6 +96,14 @@ export function warnOfReadOnly(node: BackendContext): void {
   );
 }
 
+export function warnOfCommit(node: BackendContext): void {
+  warn(
+    node,
+    "commit",
+    "the function of once() has thrown after a COMMIT of its own. A retry skips it, although only a part of its work may be stored. Use a savepoint there, or pass strict: true to fail instead",
+  );
+}
+
 export function warnOfRollback(node: BackendContext): void {
   warn(
     node,

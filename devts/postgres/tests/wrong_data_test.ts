@@ -119,7 +119,7 @@ Deno.test({
       await using node = newNode(postgres(url));
       const half = async (tx: pg.PoolClient, _?: unknown): Promise<void> => {
         await tx.query("commit");
-        throw new Error("half");
+        await tx.query("select 1 / 0");
       };
       const queue = node.use("queue", jobs<null>());
       const sales = node.use("sales", topic<null>());
@@ -173,7 +173,7 @@ Deno.test({
       }
     });
 
-    await test.step("commit() of Knex and Sequelize succeeds only if the function then returns", async () => {
+    await test.step("after commit() of Knex and Sequelize, a return succeeds, and a throw is permanent with strict", async () => {
       const orm = stack.adopt(
         new Sequelize(url, { logging: false, dialectModule: pg }),
         (one) => one.close(),
@@ -185,7 +185,7 @@ Deno.test({
               await tx.commit();
               await trial.sql("select pg_sleep(0.1)");
               if (throws) throw new Error("half");
-            });
+            }, { strict: throws });
           const { result } = trial.job((once) =>
             run(once).catch(() => run(once))
           );
@@ -213,8 +213,9 @@ Deno.test({
       }
     });
 
-    await test.step("without strict, an inner commit or rollback keeps the error, and a rollback warns", async () => {
+    await test.step("without strict, an inner commit or rollback keeps the error, and warns", async () => {
       for (const strict of [false, true]) {
+        const before = await marked();
         const { result } = trial.call(async (tx) => {
           await tx.run("commit");
           throw new RangeError("declined");
@@ -223,7 +224,9 @@ Deno.test({
           () => result,
           strict ? PermanentError : RangeError,
         );
+        assertEquals(await marked() - before, Number(strict));
       }
+      assertMatch(trial.warnings.join(), /after a COMMIT of its own/);
       const { result } = trial.call(async (tx) => {
         await tx.run("rollback");
         await tx.run("select");
