@@ -129,7 +129,12 @@ Deno.test("a simulation that goes on after a real event does not pass, and names
   const run = () => fetch("http://127.0.0.1:1").catch(() => {});
   for (const [who, options] of [...waits, ["fetch()", { run }] as const]) {
     const text = `${who} has waited for real I/O`;
-    await assertRejects(() => simulate(options), Error, text);
+    const { message } = await assertRejects(
+      () => simulate(options),
+      Error,
+      text,
+    );
+    assert(message.includes("promisify(setTimeout), stays real"), message);
   }
 });
 

@@ -18,8 +18,14 @@ export class Clients implements Simulation<unknown, unknown> {
   skipped = 0;
   readonly #cluster: Cluster;
   readonly #loop: EventLoop;
+  readonly #recover: (end: number) => Promise<void>;
 
-  constructor(cluster: Cluster, loop: EventLoop) {
+  constructor(
+    cluster: Cluster,
+    loop: EventLoop,
+    recover: (end: number) => Promise<void>,
+  ) {
+    this.#recover = recover;
     this.#cluster = cluster;
     this.#loop = loop;
   }
@@ -34,12 +40,17 @@ export class Clients implements Simulation<unknown, unknown> {
     throw new RangeError(`Cannot wait for ${quoted(time)} ms: pass 0 or more`);
   };
 
-  readonly skip = (time: number): Promise<void> => {
-    const skipped = this.sleep(time);
+  readonly skip = async (time: number): Promise<void> => {
+    const { clock, machines } = this.#cluster.network;
+    const [skipped, end] = [this.sleep(time), clock.now() + time];
     this.skipped += time;
+    // Otherwise a fault of seconds would hold up work for days.
+    await this.#recover(end);
     // The clients also stand still, or they would give up.
-    for (const machine of this.#cluster.network.machines) machine.stall(time);
-    return skipped;
+    for (const machine of machines) {
+      machine.stall(Math.max(0, end - clock.now()));
+    }
+    await skipped;
   };
 
   readonly request = <T>(

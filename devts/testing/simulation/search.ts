@@ -65,6 +65,7 @@ async function trySeeds(empty: Stage): Promise<AppReport> {
   const stage = await rehearse(empty);
   const faults: Record<string, number> = {};
   const [seen, met] = [new Set<string>(), new Set<string | undefined>()];
+  const unfinished = new Set<string>();
   let count = 0;
   let last: Outcome;
   do {
@@ -76,9 +77,8 @@ async function trySeeds(empty: Stage): Promise<AppReport> {
       // A wrong clock interrupts nothing.
       met.add(kind === "clock" ? "" : last.counts.get(moment ?? "")?.subject);
     }
-    for (const one of last.counts.values()) {
-      if (one.isOwn) seen.add(one.subject);
-    }
+    for (const name of last.seen) seen.add(name);
+    for (const name of last.unfinished) unfinished.add(name);
     stage.show(`${count}${seeds < Infinity ? ` of ${seeds}` : ""} seeds pass`);
   } while (count < seeds && performance.now() - start < timeLimit);
   if (met.size === 0) {
@@ -89,7 +89,7 @@ async function trySeeds(empty: Stage): Promise<AppReport> {
   const untested = [...seen].filter((name) => !met.has(name)).sort();
   const report = { seeds: count, faults, untested };
   draw(options, `Seed ${last.seed} passes`, last, [], "");
-  log(summaryOf(report, first));
+  log([summaryOf(report, first), ...caveatOf(unfinished)].join(" "));
   return report;
 }
 
@@ -139,6 +139,7 @@ async function explain(stage: Stage, found: Outcome): Promise<Error> {
   const text = [
     title,
     ...linesOf(storyOf(lines, usual, what, STORY)),
+    ...caveatOf(new Set(least.unfinished)),
     hasLeak || hash !== found.hash
       ? "This run does not repeat: the application keeps state outside of setup() and env(), or has its own source of randomness."
       : `${
@@ -173,6 +174,14 @@ function summaryOf(
   return `simulateApp: the seeds ${first} to ${
     first + seeds - 1
   } pass, with these faults: ${counts.join(", ")}. ${rest}`;
+}
+
+/** Names the work that may run after the check, and so change its verdict. */
+function caveatOf(unfinished: ReadonlySet<string>): string[] {
+  return unfinished.size === 0 ? [] : [
+    `Failed or unfinished at the check: ${namesOf([...unfinished])}. ` +
+    "If a retry was still due, simulate with a shorter backoff. If a handler waits for real I/O or a real timer, use a fake.",
+  ];
 }
 
 function namesOf(names: readonly string[]): string {

@@ -1,15 +1,20 @@
 import { memory } from "@devts/transport/memory";
 import {
   assert,
+  assertAlmostEquals,
+  assertArrayIncludes,
   assertEquals,
   assertMatch,
   assertRejects,
   assertStringIncludes,
   assertThrows,
+  fail,
 } from "@std/assert";
+import { define, mount } from "../../define/mod.ts";
 import { jobs } from "../../jobs/mod.ts";
 import { testClock } from "../test_clock.ts";
 import { Counter, failureOf, type Options, simulate } from "./_support.ts";
+import { simulateApp } from "./simulate_app.ts";
 
 /** Three clients add to a counter, and send their requests again without a key. */
 const COUNTING: Options<Counter> = {
@@ -207,13 +212,99 @@ Deno.test("the check waits for the retry of a job, which may do harm late", asyn
   assertStringIncludes(message, "doubled");
 });
 
+/** A client adds one job, which adds to a counter. */
+function oneJob(backoff: number, delay = 0): Options<Counter> {
+  return {
+    env: () => new Counter(),
+    servers: 1,
+    setup(node, { env }) {
+      const queue = node.use("add", jobs<null>({ backoff, attempts: 9 }));
+      queue.work(() => env.add());
+      node.on("add", () => queue.add(null, { id: "a1", delay }));
+      return { node, env };
+    },
+    run: (sim) => sim.request("add", ({ node }) => node.request("s1", "add")),
+    check: (_, { env }) => assert(env.count > 0, "missing"),
+  };
+}
+
+Deno.test("work that runs only while the check is repeated is untested, and that of the check is not", async () => {
+  const { untested } = await simulate({
+    ...oneJob(1_000, 90_000),
+    faults: ["pause"],
+    setup(node, server) {
+      node.on("count", () => server.env.count);
+      return oneJob(1_000, 90_000).setup?.(node, server) ?? fail();
+    },
+    check: async ({ node }) => await node.request("s1", "count") === 1,
+  });
+  assertArrayIncludes(untested, ["add", "env.add"]);
+  assert(!untested.includes('event "count"'));
+});
+
+Deno.test("a retry that is due after minutes is no mistake", async () => {
+  await simulate({ ...oneJob(300_000), faults: ["error"], seeds: 6 });
+});
+
+Deno.test("a check that passes hours later fails, unless a retry has succeeded", async () => {
+  const options = oneJob(30 * 86_400_000);
+  let start = 0;
+  await failureOf({
+    ...options,
+    faults: ["error"],
+    run: (sim) => (start = Date.now(), options.run?.(sim)),
+    check: (_, { env }) => env.count > 0 || Date.now() - start > 3_600_000,
+    seeds: 6,
+  });
+});
+
+Deno.test("a pass and a failure name a retry that the check has not seen", async () => {
+  const caveat = /unfinished at the check: add\. .* shorter backoff/;
+  const options = { ...oneJob(30 * 86_400_000), faults: ["error"] } as const;
+  assertMatch((await failureOf(options)).message, caveat);
+  const lines: string[] = [];
+  await simulate({ ...options, check() {}, log: (line) => lines.push(line) });
+  assertMatch(lines.join(), caveat);
+});
+
+Deno.test("skip() lets the servers recover from faults first, and still takes only its time", async () => {
+  const DAY = 86_400_000;
+  const trials = define.withEnv<Counter>().workflow("trials", async (step) => {
+    await step.do("mail", ({ env }) => env.add());
+    await step.sleep("trial", 3 * DAY);
+  });
+  await simulateApp({
+    env: () => new Counter(),
+    setup: (node, { env }) => mount(node, { trials }, { env }),
+    async run(sim) {
+      await sim.request(
+        "start",
+        (app) => app.trials.start(undefined, { id: "t1" }),
+      );
+      const before = Date.now();
+      await sim.skip(4 * DAY);
+      assertAlmostEquals(Date.now() - before, 4 * DAY, 1);
+    },
+    check: async (app) => (await app.trials.get("t1"))?.state === "done",
+    seeds: 3,
+    log() {},
+  });
+});
+
+Deno.test("an action may skip", async () => {
+  await simulate({ actions: { wait: (sim) => sim.skip(86_400_000) } });
+});
+
 Deno.test("skip() lets days pass, and no client gives up meanwhile", async () => {
   const DAYS = 30 * 86_400_000;
   await simulate({
     faults: ["pause"],
     async run(sim) {
       const before = Date.now();
-      const answer = sim.request("now", () => Date.now());
+      const answer = sim.request("now", () => {
+        if (Date.now() - before < DAYS) throw new Error("too early");
+        return Date.now();
+      });
       await sim.skip(DAYS);
       assert(await answer - before >= DAYS);
     },

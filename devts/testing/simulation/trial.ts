@@ -22,6 +22,10 @@ import type { AnyOptions } from "./types.ts";
 const SETTLE = 10_000;
 /** Further times that a failing check gets, in ms. Work that is only late is no mistake. */
 const GRACE = [10_000, 30_000, 50_000];
+/** Maximum time that work gets to recover from the last fault, in ms. */
+const RECOVERY = GRACE.reduce((sum, time) => sum + time, SETTLE);
+/** Time that a failing check skips for a retry, in ms. A backoff doubles up to an hour, plus jitter. */
+const BACKOFF = 7_200_000;
 /** Maximum time of a run without what it skips, in ms. */
 const LIMIT = 1_200_000;
 /** Maximum number of starts that fail in a run. Those during all its partitions stay below it. */
@@ -47,6 +51,10 @@ export interface Outcome {
   /** The faults whose moments have come. */
   readonly fired: readonly Planned[];
   readonly counts: Counts;
+  /** The handlers and calls of `env` that have run, also where no fault can meet them. */
+  readonly seen: ReadonlySet<string>;
+  /** The handlers with a job, a message or a step that had not succeeded at the check. */
+  readonly unfinished: readonly string[];
   readonly promising: Set<string>;
   readonly journal: Pick<Journal, "lines" | "dropped">;
   /** A hash of all timers and packets before the check. */
@@ -66,7 +74,8 @@ export async function tryPlan(
   if (loop.escaped === null) return trial.outcome;
   throw new Error(
     `Cannot simulate the application: ${loop.escaped} has waited for real I/O or a real timer. ` +
-      "Put a fake of that system into `env`, and load files and modules before the simulation",
+      "Put a fake of that system into `env`, and load files and modules before the simulation. " +
+      "A timer function that a module has saved, as with promisify(setTimeout), stays real: call the global setTimeout at each wait",
   );
 }
 
@@ -82,6 +91,7 @@ class Trial implements Director, Run {
   readonly #cluster: Cluster;
   readonly #clients: Clients;
   readonly #counts = new Map<string, Moment & { count: number }>();
+  readonly #seen = new Set<string>();
   readonly #fired: Planned[] = [];
   readonly #grace: readonly number[];
   #hash: string | undefined;
@@ -89,11 +99,13 @@ class Trial implements Director, Run {
   #phase: "setup" | "run" | "check" | "end" = "setup";
   /** Number of moments so far that the run without faults lacks. */
   #novel = 0;
-  /** Number of faults that have not ended. */
-  #open = 0;
+  /** The faults and actions that have not ended. */
+  readonly #open = new Set<Planned>();
+  #endOfFault = -Infinity;
   #failedStarts = 0;
-  /** The jobs, messages and steps that have begun and not succeeded. They may still run again. */
-  readonly #unfinished = new Set<string>();
+  /** The jobs, messages and steps that have begun and not succeeded, with their handlers. They may still run again. */
+  readonly #unfinished = new Map<string, string>();
+  #unfinishedAtCheck: readonly string[] = [];
 
   constructor(stage: Stage, seed: number, plan: readonly Planned[]) {
     ({ options: this.options, loop: this.loop } = stage);
@@ -101,7 +113,7 @@ class Trial implements Director, Run {
     this.#grace = stage.isHasty ? [] : GRACE;
     this.promising = new Set(stage.calm?.promising);
     this.#cluster = new Cluster(this, seed);
-    this.#clients = new Clients(this.#cluster, this.loop);
+    this.#clients = new Clients(this.#cluster, this.loop, this.#recover);
     this.clock = this.#cluster.network.clock;
     this.loop.place = null;
     this.#play().then(() => this.#end(), (error) => this.fail(error));
@@ -116,6 +128,8 @@ class Trial implements Director, Run {
       failure: this.#failure,
       fired: this.#fired,
       counts: this.#counts,
+      seen: this.#seen,
+      unfinished: this.#unfinishedAtCheck,
       promising: this.promising,
       journal: { lines, dropped },
       hash: this.#hash ?? network.hash,
@@ -148,8 +162,10 @@ class Trial implements Director, Run {
       this.#cluster.journal.note(server.id, { ...remark, text, key: name });
     }
     if (!server.isAlive) return;
-    const { task, verb } = moment;
-    if (task) this.#unfinished[verb === BEGINS ? "add" : "delete"](task);
+    const { task, subject, verb, isOwn } = moment;
+    if (task && verb === BEGINS) this.#unfinished.set(task, subject);
+    else if (task) this.#unfinished.delete(task);
+    if (isOwn && WORK.getStore()?.request !== CHECK) this.#seen.add(subject);
     if (this.#phase !== "run") return;
     const nth = (this.#counts.get(name)?.count ?? 0) + 1;
     this.#counts.set(name, { ...moment, count: nth });
@@ -165,10 +181,13 @@ class Trial implements Director, Run {
 
   #inflict(fault: Planned, server: Server): void {
     this.#fired.push(fault);
-    this.#open++;
+    this.#open.add(fault);
     inflict(fault, server, this.#cluster, this.#clients)
       .catch((error) => this.fail(error, `the action "${fault.kind}"`))
-      .finally(() => this.#open--);
+      .finally(() => {
+        this.#open.delete(fault);
+        this.#endOfFault = this.clock.now();
+      });
   }
 
   async #play(): Promise<void> {
@@ -191,14 +210,25 @@ class Trial implements Director, Run {
     await this.#settle();
     this.#phase = "check";
     this.#hash = cluster.network.hash;
+    const passes = () => this.#check(result).then(() => true, () => false);
     for (const time of this.#grace) {
-      const isQuiet = this.#unfinished.size === 0;
-      if (isQuiet && await this.#check(result).then(() => true, () => false)) {
-        return;
-      }
+      if (this.#unfinished.size === 0 && await passes()) return;
       await on(outside, time);
     }
-    await this.#check(result);
+    await this.#check(result).catch(async (error) => {
+      const [tasks, unfinished] = [
+        [...this.#unfinished.keys()],
+        this.#unfinishedAtCheck,
+      ];
+      if (tasks.length === 0 || this.#grace.length === 0) throw error;
+      await this.#clients.skip(BACKOFF);
+      await on(outside, RECOVERY);
+      // Data may have expired since. So a pass counts only after a retry, and the first error says more.
+      const hasRetried = tasks.some((task) => !this.#unfinished.has(task));
+      if (hasRetried && await passes()) return;
+      this.#unfinishedAtCheck = unfinished;
+      throw error;
+    });
   }
 
   #reachAnywhere(moment: Moment): void {
@@ -212,15 +242,28 @@ class Trial implements Director, Run {
     const cluster = this.#cluster;
     for (let calm = 2_000; calm < SETTLE; calm += 1_000) {
       await on(cluster.outside, 1_000);
-      const isBusy = this.#open > 0 || this.#clients.open.size > 0 ||
+      const isBusy = this.#open.size > 0 || this.#clients.open.size > 0 ||
         cluster.ready.length < cluster.ids.length;
       if (isBusy) calm = 0;
     }
     for (const { machine } of cluster.ready) machine.setClock({ offset: 0 });
   }
 
+  /** Resolves once the work so far has had time to recover from faults, or else at the time `end`. */
+  readonly #recover = async (end: number): Promise<void> => {
+    const settled = this.clock.now() + SETTLE;
+    // An action may be the caller, so only faults count.
+    const isBusy = (): boolean =>
+      this.clock.now() < Math.max(settled, this.#endOfFault + RECOVERY) ||
+      [...this.#open].some(({ kind }) => !this.options.actions?.[kind]);
+    while (isBusy() && this.clock.now() + 1_000 < end) {
+      await on(this.#cluster.outside, 1_000);
+    }
+  };
+
   #check(result: unknown): Promise<void> {
     const { env, ready } = this.#cluster;
+    this.#unfinishedAtCheck = [...this.#unfinished.values()];
     return WORK.run({ request: CHECK, title: CHECK }, async () => {
       for (const server of ready) {
         await on(server, 0);

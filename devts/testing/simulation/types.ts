@@ -70,7 +70,7 @@ export interface Simulation<App, Env> {
   ): Promise<T>;
   /** Waits for a time in ms. */
   sleep(time: number): Promise<void>;
-  /** Suspends all servers and clients for a time in ms. Unlike `sleep`, that costs nothing, so use it for hours and days. */
+  /** Waits for hours or days, in ms. Once the servers have recovered from faults, it suspends them and the clients, which costs nothing. */
   skip(time: number): Promise<void>;
 }
 

@@ -222,6 +222,7 @@ export function simulateCompositions(
   >,
 ): Promise<AppReport> {
   const database = typeof setting === "object" ? setting : undefined;
+  let end = 0;
   return simulateApp({
     ...more,
     database,
@@ -234,8 +235,10 @@ export function simulateCompositions(
       return { ...app, node };
     },
     actions: Object.fromEntries(ACTIONS),
-    run: (sim) => play(sim, setting),
+    run: (sim) => play(sim, setting).finally(() => end = Date.now()),
+    // No backoff is long here, and the failovers of a skip could hide work that is stuck.
     check: (app, { result, db }) =>
+      Date.now() - end < HOUR &&
       audit(app, result, db, !database && setting !== "disks"),
   });
 }
