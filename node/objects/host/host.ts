@@ -200,6 +200,7 @@ export class ObjectHost implements TableFollower {
     this.#ownership.run();
     // The table and the other nodes may have come first.
     if (table.current && this.accepts(table.current)) this.follow();
+    placement.restore?.run();
     this.#alarms.run();
     uptime.run(traitsOf(this.#context.Class)?.storesExpiredIds === true);
     sweepResults(this.#context.scope, this.#context.owned);
@@ -257,6 +258,11 @@ export class ObjectHost implements TableFollower {
   /** `true` while a key is too large to get the replicas that it should have. */
   get isMoveRefused(): boolean {
     return this.#placement?.isMoveRefused === true;
+  }
+
+  /** `true` until the replicas are compared, if the disks may be copies from different times. */
+  get isRestoring(): boolean {
+    return this.#placement?.restore?.isOver === false;
   }
 
   /** Updates the counters. */
@@ -350,6 +356,7 @@ export class ObjectHost implements TableFollower {
         renewLeases({ replicaOf }, quorums, now);
       },
       onLost: () => this.#ownership?.recheck(),
+      restore: placement.restore,
     };
   }
 

@@ -30,6 +30,7 @@ import { isOk, type Replica, type Term } from "../wire/replica.ts";
 import { AbsentHosts } from "./absent_hosts.ts";
 import { Evacuation } from "./evacuation.ts";
 import { reportFailedHost } from "./failed_host.ts";
+import { NewestCopies } from "./newest_copies.ts";
 import {
   MIXED_BACKENDS,
   type Placement,
@@ -89,6 +90,7 @@ export class DiskPlacement implements Placement {
   readonly claimDelay = 2_000;
   readonly piece = PIECE;
   readonly readOwn: Placement["readOwn"];
+  readonly restore: NewestCopies | undefined;
   readonly #context: DiskPlacementContext;
   readonly #disk: DiskReplica;
   readonly #snapshots: SnapshotSource | undefined;
@@ -131,6 +133,7 @@ export class DiskPlacement implements Placement {
     scope.draining.addEventListener("abort", () => this.#shortage.set(null));
     this.#startEpoch = epochAt(scope.wallClock());
     this.#isRestored = context.acceptsLoss && disk.tableId !== "";
+    if (this.#isRestored) this.restore = new NewestCopies(context, this.self);
     serveReplica(exchange, disk.uid, disk);
     exchange.on(LABEL_ENTRIES, async (reader) => {
       const answer = await this.searchLabels(readJson(reader, isHostQuery));

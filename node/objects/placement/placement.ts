@@ -13,6 +13,7 @@ import type { Exchange, ExchangeEvents } from "../peers/exchange.ts";
 import type { HostAnswer, HostQuery } from "../labels/label_messages.ts";
 import type { Replica, Term } from "../wire/replica.ts";
 import type { HostMonitor } from "./host_monitor.ts";
+import type { NewestCopies } from "./newest_copies.ts";
 import type { SharedTable } from "./shared_table.ts";
 import type { ObjectTable, PartitionEntry } from "./table.ts";
 
@@ -65,6 +66,8 @@ export interface Placement {
   readonly storageErrors: number;
   /** `true` while a key is too large to get the replicas that it should have. */
   readonly isMoveRefused?: boolean;
+  /** Missing unless the disks may be copies from different times. */
+  readonly restore?: NewestCopies | undefined;
   /** Reads the keys that are stored on this host, to fill a new replica. */
   readonly readOwn: PartitionContext["readOwn"];
 

@@ -172,6 +172,7 @@ export class AntiEntropy {
     let isEqual = false;
     try {
       isEqual = await this.#compareUpTo(writes);
+      this.#context.quorum.isCompared = true;
     } finally {
       if (isEqual) this.#compared = writes;
       else this.diverged();

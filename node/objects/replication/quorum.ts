@@ -5,6 +5,7 @@
  */
 import type { Clock } from "@devts/routing";
 import { majorityHas, majorityValue } from "../../common/majority.ts";
+import { RESTORE_WAIT } from "../../coordination/paxos/restore.ts";
 import { maxUtf8Length } from "../../wire/bytes.ts";
 import { observer } from "../invariants/observer.ts";
 import type { ChangeQueue } from "./change_queue.ts";
@@ -69,6 +70,12 @@ export interface QuorumContext {
   renewAll(now: number): void;
   /** Is called when the ownership of a partition ends. */
   onLost?(): void;
+  /** Missing unless the disks may be copies from different times. */
+  readonly restore?: {
+    readonly isOver: boolean;
+    /** Returns true if a read that has waited for `time` ms must still wait for a host. */
+    awaits(host: string, time: number): boolean;
+  } | undefined;
 }
 
 /** Is thrown inside this folder after a failover or a handoff. */
@@ -98,6 +105,8 @@ export class Quorum {
   members: readonly string[];
   isOpen = false;
   isLost = false;
+  /** `true` once anti-entropy has compared the replicas that answer. */
+  isCompared = false;
   /** Number of times that the owner had to ask before it could answer a read. */
   confirms = 0;
   /**
@@ -314,7 +323,7 @@ export class Quorum {
 
   /**
    * Asks all hosts until a majority has answered, and waits up to `grace` ms for the others. There is no answer if the
-   * only replica finds `key` damaged.
+   * only replica finds `key` damaged. During a restore, it waits for all replicas until they are compared.
    */
   async gather<T>(
     question: (replica: Replica, term: Term) => Promise<Answer<T>>,
@@ -322,6 +331,9 @@ export class Quorum {
     key?: string,
   ): Promise<ReadonlyMap<string, T>> {
     const { clock } = this.#context;
+    const restore = this.isCompared ? undefined : this.#context.restore;
+    const isRestoring = restore?.isOver === false;
+    const begun = isRestoring ? clock.now() : 0;
     const answers = new Map<string, T>();
     const has = (host: string): boolean => answers.has(host);
     let isOver = false;
@@ -329,6 +341,11 @@ export class Quorum {
     const isDone = (): boolean => {
       if (key !== undefined && this.damageOf(key)) return true;
       if (!majorityHas(this.copies, has)) return false;
+      const awaitsCopy = isRestoring &&
+        this.copies.some((host) =>
+          !has(host) && restore.awaits(host, clock.now() - begun)
+        );
+      if (awaitsCopy) return false;
       const isWaiting = this.members.some((host) =>
         !has(host) && this.isAlive(host)
       );
@@ -341,7 +358,10 @@ export class Quorum {
     };
     const add = (host: string, answer: T): void =>
       void answers.set(host, answer);
-    await this.#askAll(question, add, { isDone }).finally(() => cancel?.());
+    const timeout = OUTAGE_TIMEOUT + (isRestoring ? RESTORE_WAIT : 0);
+    await this.#askAll(question, add, { isDone, timeout }).finally(() =>
+      cancel?.()
+    );
     return answers;
   }
 
@@ -396,9 +416,10 @@ export class Quorum {
   async #askAll<T>(
     question: (replica: Replica, term: Term) => Promise<Answer<T>>,
     onAnswer: (host: string, answer: T) => void,
-    { isDone, grants = false }: {
+    { isDone, grants = false, timeout }: {
       readonly isDone: () => boolean;
       readonly grants?: boolean;
+      readonly timeout?: number;
     },
   ): Promise<void> {
     /** When hosts are asked again that have not answered. */
@@ -408,24 +429,25 @@ export class Quorum {
     const isUnasked = (host: string): boolean =>
       again.get(host) !== Infinity && this.#mayAsk(host);
     let isAbandoned = false;
+    const ask = (): boolean => {
+      const now = clock.now();
+      for (const host of this.members) {
+        if ((again.get(host) ?? 0) > now || !this.isAlive(host)) continue;
+        if (!this.#mayAsk(host)) continue;
+        again.set(host, Infinity);
+        unanswered.add(host);
+        this.ask(host, question, grants).then((answer) => {
+          unanswered.delete(host);
+          if (isAbandoned) this.#countAbandoned(host, -1);
+          if (isOk(answer)) onAnswer(host, answer.ok);
+          else again.set(host, clock.now() + RETRY);
+          this.#changed();
+        });
+      }
+      return isDone();
+    };
     try {
-      await this.#until(() => {
-        const now = clock.now();
-        for (const host of this.members) {
-          if ((again.get(host) ?? 0) > now || !this.isAlive(host)) continue;
-          if (!this.#mayAsk(host)) continue;
-          again.set(host, Infinity);
-          unanswered.add(host);
-          this.ask(host, question, grants).then((answer) => {
-            unanswered.delete(host);
-            if (isAbandoned) this.#countAbandoned(host, -1);
-            if (isOk(answer)) onAnswer(host, answer.ok);
-            else again.set(host, clock.now() + RETRY);
-            this.#changed();
-          });
-        }
-        return isDone();
-      }, () => this.members.some(isUnasked));
+      await this.#until(ask, () => this.members.some(isUnasked), timeout);
     } catch (error) {
       isAbandoned = true;
       for (const host of unanswered) this.#countAbandoned(host, 1);
@@ -478,10 +500,14 @@ export class Quorum {
    * Resolves once a condition holds. It is checked after each change, and at intervals only while `needsPolls`
    * returns true: thousands of partitions may wait for a slow database.
    */
-  #until(condition: () => boolean, needsPolls?: () => boolean): Promise<void> {
+  #until(
+    condition: () => boolean,
+    needsPolls?: () => boolean,
+    timeout = OUTAGE_TIMEOUT,
+  ): Promise<void> {
     const { clock } = this.#context;
     const { promise, resolve, reject } = Promise.withResolvers<void>();
-    const end = clock.now() + OUTAGE_TIMEOUT;
+    const end = clock.now() + timeout;
     let cancel = (): void => {};
     let dueAt = Infinity;
     const check = (isLate = false): void => {

@@ -6,10 +6,12 @@
 import { assert, assertEquals } from "@std/assert";
 import { seededRandom } from "@devts/routing/testing";
 import { Disk } from "../../sim/disk.ts";
+import { hostOf, partitionOf, placement } from "../placement/table.ts";
 import type { ObjectParts } from "./_simulation.ts";
 import { bookOf, KEYS, Servers, VOTERS } from "./_servers.ts";
 
 const STEPS = 9;
+const PARTITIONS = 64;
 
 /** Runs a seed. Rejects with the steps so far if a rule is broken. */
 export async function runRestores(
@@ -27,6 +29,61 @@ export async function runRestores(
   } catch (cause) {
     throw new Error(`Seed ${seed}: ${operator.steps.join("; ")}`, { cause });
   }
+}
+
+/**
+ * Restores copies that were made one after the other, each with one more line. The server with the newest one starts
+ * `delay` ms after the others. Rejects unless each book continues from the newest copy that has it.
+ */
+export async function runNewestCopies(
+  seed: number,
+  { internalObjects, KeyedObject }: ObjectParts,
+  { ids, delay, hasTraffic }: {
+    readonly ids: readonly string[];
+    readonly delay: number;
+    readonly hasTraffic: boolean;
+  },
+): Promise<void> {
+  const servers = new Servers(seed);
+  servers.create = (options) =>
+    internalObjects(bookOf(KeyedObject), options, {
+      partitions: PARTITIONS,
+      calm: 1_000,
+    });
+  await servers.start(...ids);
+  await servers.pass(10_000);
+  const copies = new Map<string, Disk>();
+  for (const [line, id] of ids.entries()) {
+    await servers.write("a", line);
+    await servers.pass(1_000);
+    copies.set(id, servers.disks.get(id)?.copy() ?? new Disk());
+  }
+  servers.crash(...ids);
+  await servers.pass(2_000);
+  for (const [id, copy] of copies) servers.disks.set(id, copy);
+
+  servers.options = { voters: VOTERS, acceptLoss: true };
+  await servers.launch(...ids.slice(0, -1));
+  const { books } = servers.get("a");
+  const reads = (hasTraffic ? KEYS : []).map((key) => books.get(key).lines());
+  await servers.pass(delay);
+  await servers.start(...ids.slice(-1));
+  await servers.settle(Promise.all(reads));
+  servers.crash(...ids);
+
+  // Any majority must have the newest lines by now.
+  servers.options = { voters: VOTERS };
+  await servers.start(...ids.slice(0, -1));
+  const placed = placement(ids.map((id) => hostOf(id, 1)), PARTITIONS, 3, "");
+  const newestOf = (key: string): number =>
+    ids.findLastIndex((id) =>
+      placed[partitionOf(key, PARTITIONS)]?.includes(hostOf(id, 1))
+    );
+  assertEquals(
+    (await servers.read("a")).map((lines) => lines.at(-1)),
+    KEYS.map(newestOf),
+    "a book lacks the lines of its newest copy",
+  );
 }
 
 class Operator {

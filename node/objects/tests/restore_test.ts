@@ -84,6 +84,44 @@ Deno.test("objects() goes on with backups of all files, made one after the other
   await eventually(() => second.books.counters.partitionsWithoutOwner === 0);
 });
 
+Deno.test("objects() keeps writes that only the newest copy has, also if all servers stop as soon as they are ready", async () => {
+  await using stack = new AsyncDisposableStack();
+  const { folder, start } = await setUp(stack);
+  const startAll = async (
+    ids: string[],
+    prefix: string,
+    acceptLoss = false,
+  ) => {
+    const servers = await Promise.all(
+      ids.map(async (id) =>
+        stack.use(await start(id, prefix + id, acceptLoss))
+      ),
+    );
+    await Promise.all(servers.map(({ books }) => books.ready));
+    return servers;
+  };
+  const stop = (...servers: Server[]) =>
+    Promise.all(servers.map((server) => server[Symbol.asyncDispose]()));
+  const keys = Array.from({ length: 32 }, (_, i) => `book ${i}`);
+
+  const [a, b, c] = await startAll(SERVERS, "");
+  assert(a && b && c);
+  await a.storage.backup(`${folder}/copy of a`);
+  await b.storage.backup(`${folder}/copy of b`);
+  // Without "a", each commit needs "c".
+  await stop(a);
+  await Promise.all(keys.map((key) => c.books.get(key).write(7)));
+  await c.storage.backup(`${folder}/copy of c`);
+  await stop(b, c);
+
+  await stop(...await startAll(SERVERS, "copy of ", true));
+  const [server] = await startAll(["a", "b"], "copy of ");
+  assertEquals(
+    await Promise.all(keys.map((key) => server?.books.get(key).lines())),
+    keys.map(() => [7]),
+  );
+});
+
 Deno.test("objects() goes on with the last disk of three if the application accepts the loss", async () => {
   await using stack = new AsyncDisposableStack();
   const { start } = await setUp(stack);

@@ -1,11 +1,14 @@
 /** Backups, restores and new disks in random order. The test runs a few seeds; `SEEDS=200` runs many. */
-import { assert, assertRejects } from "@std/assert";
+import { assert, assertEquals, assertRejects } from "@std/assert";
 import { testSeeds } from "../../../tests/harness/seeds.ts";
 import { mutantTest } from "../../../tests/harness/_mutant.ts";
 import { KeyedObject } from "../api/keyed_object.ts";
 import { hasParts } from "./_simulation.ts";
 import { internalObjects } from "../objects.ts";
-import { runRestores } from "./_simulation_restores.ts";
+import { Book, KEYS, Servers, VOTERS } from "./_servers.ts";
+import { runNewestCopies, runRestores } from "./_simulation_restores.ts";
+
+const FIVE = [...VOTERS, "d", "e"];
 
 testSeeds(
   "objects() starts from any mix of backups, loses no later write, and never repeats a token",
@@ -30,3 +33,103 @@ Deno.test(mutantTest(
     assert(String(cause).includes("the token"), String(cause));
   },
 ));
+
+testSeeds(
+  "each object continues from its newest copy, also if that server starts late or nobody calls the object",
+  4,
+  (seed) =>
+    runNewestCopies(seed, { internalObjects, KeyedObject }, {
+      ids: seed % 2 === 1 ? VOTERS : FIVE,
+      delay: [0, 3_000, 25_000][seed % 3] ?? 0,
+      hasTraffic: seed % 4 < 2,
+    }),
+);
+
+for (
+  const [name, file, code, hasTraffic] of [
+    [
+      "an owner that reads only a majority of the copies",
+      "quorum.ts",
+      "if (awaitsCopy) return false;",
+      true,
+    ],
+    [
+      "a server that is ready before the copies are compared",
+      "objects.ts",
+      "if (this.#parts.host?.isRestoring) return false;",
+      false,
+    ],
+  ] as const
+) {
+  Deno.test(mutantTest(
+    `the simulation finds ${name}`,
+    { folder: "node/objects/", file, code, fault: "" },
+    ["keyed_object.ts", "objects.ts"],
+    async (parts) => {
+      assert(hasParts(parts));
+      await assertRejects(
+        () =>
+          runNewestCopies(1, parts, { ids: FIVE, delay: 3_000, hasTraffic }),
+        Error,
+        "lacks the lines of its newest copy",
+      );
+    },
+  ));
+}
+
+/** Starts servers that always accept a loss, writes a line, and crashes them. */
+async function crashed(
+  ids: readonly string[],
+  partitions = 12,
+): Promise<Servers> {
+  const servers = new Servers();
+  servers.create = (options) =>
+    internalObjects(Book, options, { partitions, calm: 1_000 });
+  servers.options = { voters: VOTERS, acceptLoss: true };
+  await servers.start(...ids);
+  await servers.write("a", 0);
+  await servers.pass(5_000);
+  servers.crash(...ids);
+  return servers;
+}
+
+for (const [ids, role] of [[VOTERS, "voter"], [FIVE, "host"]] as const) {
+  Deno.test(`a restore waits 30 s for a ${role} that never starts, and logs its name`, async () => {
+    const servers = await crashed(ids);
+    const { clock } = servers.network;
+    const [begun, others] = [clock.now(), ids.slice(0, -1)];
+    await servers.start(...others);
+    assertEquals(await servers.read("a"), KEYS.map(() => [0]));
+    const time = clock.now() - begun;
+    assert(time >= 30_000 && time < 40_000, `${time} ms`);
+    const lines = others.flatMap((id) => servers.get(id).log.of("warn"));
+    const text = `without the replicas of "${ids.at(-1)}"`;
+    assert(lines.some((line) => line.includes(text)), lines.join("\n"));
+  });
+}
+
+Deno.test("servers that always accept a loss restart and fail over without that wait", async () => {
+  const servers = await crashed(VOTERS);
+  const { clock } = servers.network;
+  const begun = clock.now();
+  await servers.start(...VOTERS);
+  await servers.drain("a");
+  await servers.start("a");
+  servers.crash("b");
+  await servers.write("a", 1);
+  assertEquals(await servers.read("c"), KEYS.map(() => [0, 1]));
+  assert(clock.now() - begun < 20_000, `${clock.now() - begun} ms`);
+});
+
+Deno.test("no server is ready while another one waits for a copy, as it may get that partition", async () => {
+  const servers = await crashed(FIVE, 4);
+  const early = FIVE.slice(0, -1);
+  await servers.launch(...early);
+  const ready: string[] = [];
+  for (const id of early) {
+    servers.get(id).books.ready.then(() => ready.push(id));
+  }
+  await servers.pass(20_000);
+  assertEquals(ready, []);
+  await servers.start("e");
+});
