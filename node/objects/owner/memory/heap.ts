@@ -38,15 +38,19 @@ export function readHeap(reserve: number | "auto" = "auto"): Heap {
   };
 }
 
-/** Returns the share of V8's old generation that is in use; 0 in other runtimes. */
-export function readOldShare(): number {
+/** Returns the shares of the limit of V8's old generation that its values and its pages take; 0 in other runtimes. */
+export function readOldShares(): [values: number, pages: number] {
   const { process } = globalThis;
-  if (!process?.getBuiltinModule || process.versions["bun"]) return 0;
-  const { used, limit } = readHeap();
-  const recent = process.getBuiltinModule("node:v8").getHeapSpaceStatistics()
-    .filter((space) => space.space_name.startsWith("new_"))
-    .reduce((sum, space) => sum + space.space_used_size, 0);
-  return (used - recent) / limit;
+  if (!process?.getBuiltinModule || process.versions["bun"]) return [0, 0];
+  const { limit } = readHeap();
+  let [values, pages] = [0, 0];
+  const v8 = process.getBuiltinModule("node:v8");
+  for (const space of v8.getHeapSpaceStatistics()) {
+    if (space.space_name.startsWith("new_")) continue;
+    values += space.space_used_size;
+    pages += space.space_size;
+  }
+  return [values / limit, pages / limit];
 }
 
 /**

@@ -2,8 +2,11 @@
  * A budget knows only the rows of objects, so their fields can fill the heap. But an eviction loses those fields, and
  * the memory may as well belong to the application. So this guard evicts only if the process is about to die: a full
  * garbage collection leaves the heap almost full. If that frees nothing, it waits until the heap has grown further.
+ *
+ * V8's limit applies to its pages of 256 KiB, and values such as arrays of 96 KB leave a part of each page unusable.
+ * But garbage also takes a healthy process to that limit. So pages count only while they outgrow the growing values.
  */
-import { readOldShare } from "./heap.ts";
+import { readOldShares } from "./heap.ts";
 
 /** Share of the heap from which V8 ends a process whose collections free little. */
 const TIGHT = 0.8;
@@ -11,6 +14,10 @@ const TIGHT = 0.8;
 const FATAL = 0.9;
 /** Share from which steady growth causes an eviction if an earlier one has helped. Waiting for `FATAL` each time is risky. */
 const EARLY = 0.75;
+/** Share of the pages from which few collections remain. */
+const LAST_PAGES = 0.95;
+/** Smallest share that can use up the pages: two values of just over a third of a page in each. */
+const SPARSE = 2 / 3;
 /** Largest share that is taken for garbage which a collection has missed. */
 const PEAK = 0.1;
 /** Smallest change of the share that counts. */
@@ -20,11 +27,16 @@ export class HeapGuard {
   readonly #evict: () => boolean;
   readonly #collections = new FinalizationRegistry<null>(() => {
     this.#awaitCollection();
-    this.collected(readOldShare());
+    this.collected(...readOldShares());
   });
   /** The share after the last collection, and by how much it had grown. */
   #share = 1;
   #growth = 0;
+  /** The share of the pages after the last collection, and whether they had outgrown the values. */
+  #pages = 1;
+  #wasWasting = false;
+  /** The share at which the pages last ran out. */
+  #ceiling = Infinity;
   /** The share at the last eviction, until it falls below `goal`. */
   #eviction: { readonly at: number; readonly goal: number } | null = null;
   #hasJustEvicted = false;
@@ -36,19 +48,27 @@ export class HeapGuard {
     this.#awaitCollection();
   }
 
-  /** Notes the share of the heap that has survived a full collection. */
-  collected(share: number): void {
+  /** Notes the share of the heap that has survived a full collection, and that of its pages. */
+  collected(share: number, pages: number): void {
     const [before, growth] = [this.#share, Math.max(0, share - this.#share)];
     // A single jump, as when the application loads a table, is no trend.
     const trend = Math.min(growth, this.#growth);
     [this.#share, this.#growth] = [share, growth];
+    const isWasting = growth > STEP / 4 && pages - this.#pages > growth;
+    const lacksPages = isWasting && this.#wasWasting && share >= SPARSE &&
+      pages >= LAST_PAGES;
+    [this.#pages, this.#wasWasting] = [pages, isWasting];
     if (share < (this.#eviction?.goal ?? 0)) {
       this.#eviction = null;
       this.#hasHelped = true;
     }
+    if (lacksPages) this.#ceiling = share;
+    const nearsCeiling = share > this.#ceiling - PEAK && pages >= FATAL &&
+      growth > STEP;
     const isFatal = share >= TIGHT && share + trend >= FATAL;
-    const isRecurring = this.#hasHelped && share >= EARLY && trend > STEP;
-    const isDue = (isFatal || isRecurring) &&
+    const isRecurring = this.#hasHelped &&
+      (share >= EARLY && trend > STEP || nearsCeiling);
+    const isDue = (isFatal || lacksPages || isRecurring) &&
       share > (this.#eviction?.at ?? 0) + STEP;
     // This collection may have begun before the last eviction.
     this.#hasJustEvicted = isDue && !this.#hasJustEvicted && this.#evict();

@@ -1,8 +1,11 @@
 import { assertEquals } from "@std/assert";
 import { HeapGuard } from "./heap_guard.ts";
 
-/** The use of the heap after each full collection, and those at which objects are evicted, in percent. */
-const COURSES: Record<string, [shares: number[], evictions: number[]]> = {
+/** The use of the heap after each full collection, those at which objects are evicted, and the pages, in percent. */
+const COURSES: Record<
+  string,
+  [shares: number[], evictions: number[], pages?: number[]]
+> = {
   "a tight but steady heap evicts nothing": [[10, 82, 84, 83, 85, 84], []],
   "nor does one that grows fast, and has room": [[10, 40, 75, 76], []],
   "evictions that free memory go on, and begin earlier": [[
@@ -21,14 +24,28 @@ const COURSES: Record<string, [shares: number[], evictions: number[]]> = {
   "an eviction may show only in the second collection": [[88, 91, 94, 60], [
     91,
   ]],
+  "growth that uses up the pages evicts": [[47, 68, 75], [75], [61, 89, 97]],
+  "and earlier the next time": [[41, 56, 70, 50, 65], [70, 65], [
+    57,
+    79,
+    98,
+    79,
+    91,
+  ]],
+  "pages full of garbage evict nothing": [[46, 54, 59], [], [61, 75, 95]],
+  "nor those of a steady heap": [[76, 78, 79, 80], [], [98, 99, 99, 99]],
+  "nor a single jump of the pages": [[71, 74, 77], [], [93, 87, 97]],
 };
 
-for (const [name, [shares, evictions]] of Object.entries(COURSES)) {
+for (const [name, [shares, evictions, pages]] of Object.entries(COURSES)) {
   Deno.test(name, () => {
     const seen: number[] = [];
     let share = 0;
     const guard = new HeapGuard(() => seen.push(share) > 0);
-    for (share of shares) guard.collected(share / 100);
+    for (const [n, next] of shares.entries()) {
+      share = next;
+      guard.collected(share / 100, (pages?.[n] ?? share) / 100);
+    }
     assertEquals(seen, evictions);
   });
 }
