@@ -37,7 +37,7 @@ export const LOSSES = "losses";
 export const STEP = "step/";
 /** Begins the name of a row that marks a step whose failure `retry` has deleted. The name of its row follows. For a `call`, its value can be a round. */
 export const RETRIED = "retried/";
-/** Begins the name of the {@linkcode ChildRow} of a child run whose step `retry` has reopened. The name of the step's row follows. */
+/** Begins the name of an {@linkcode EarlierRow}. The name of the step's row follows. */
 export const EARLIER = "earlier/";
 /** Begins the names of unread messages, and of the ids of all messages, each with the names that have had it. */
 export const MESSAGE = "message/";
@@ -191,6 +191,14 @@ export interface ChildRow extends Child {
   readonly retryAt?: number;
   /** The token of the last start whose child has stopped or failed: see `roundAfter`. */
   readonly round?: string | undefined;
+}
+
+/** A child run whose step `retry` has reopened. */
+export interface EarlierRow extends ChildRow {
+  /** Time until which it must stay, as its step may still start it again. It is above 0. */
+  readonly keepUntil: number;
+  /** `true` if it was sent a cancel since. */
+  readonly isCancelled?: true;
 }
 
 /** A step that has begun, or is queued. */

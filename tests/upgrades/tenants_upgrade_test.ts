@@ -1,8 +1,7 @@
 /** The new options of a queue while the previous release owns it, after the upgrade, and after a rollback. */
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { Postgres, POSTGRES_BIN, sql } from "../../devts/postgres/_server.ts";
-import { GROUP_VIEW } from "../../devts/postgres/group_view.ts";
-import { migrationSql } from "../../devts/postgres/schema.ts";
+import { run } from "../../devts/cli/_run.ts";
 import { eventually } from "../../node/tests/_support.ts";
 import { ROOT } from "../../tools/members.ts";
 import { FeatureProcess } from "../harness/_feature_process.ts";
@@ -94,7 +93,7 @@ Deno.test({
     await eventually(async () =>
       (await worker.each("result", "cleanup.list", "done")).join() === "broken"
     );
-    await sql(url, migrationSql("devts", GROUP_VIEW));
+    await sql(url, (await run("schema", "--group-view")).out);
     assertEquals(
       await sql(
         url,

@@ -9,6 +9,7 @@ import {
   addressOfRun,
   type ChildRow,
   EARLIER,
+  type EarlierRow,
   HEAD,
   type Head,
   RETRIED,
@@ -156,7 +157,7 @@ export class Children {
     const noted = roundAfter(call.row) ?? store.get(RETRIED + call.key);
     const round = typeof noted === "string" ? noted : undefined;
     const earlier = round && store.get<Head>(HEAD)?.forbidsRestarts &&
-      store.get<ChildRow>(EARLIER + call.key);
+      store.get<EarlierRow>(EARLIER + call.key);
     try {
       const { item, ...child } = to.child(
         `Cannot use the step "${call.name}": `,

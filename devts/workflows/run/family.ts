@@ -3,7 +3,6 @@ import type { ChildAnswer } from "../../work/children.ts";
 import { isAwaited } from "../execution/children.ts";
 import {
   type ChildRow,
-  EARLIER,
   hasFailed,
   STEP,
   type StepRow,
@@ -11,6 +10,7 @@ import {
 } from "../rows.ts";
 import { outcomeOf } from "./answers.ts";
 import { sendRequest } from "./child_requests.ts";
+import { settleEarlier } from "./earlier_children.ts";
 import type { StoredRun } from "./stored_run.ts";
 import { mayOrphan, needsVerdict } from "./verdicts.ts";
 
@@ -153,7 +153,7 @@ export class Family {
   cancelChildren(awaitsVerdict = false): void {
     const { askAt, hasFailedChild } = this.#run.head ?? {};
     if (askAt === undefined && !hasFailedChild) return;
-    this.cancelForgotten({ includeShielded: true });
+    settleEarlier(this.#run, "all");
     let orphans: { readonly mayLeaveOrphans?: true } = {};
     for (const [key, row] of this.#run.store.entries<StepRow>(STEP)) {
       if (mayOrphan(row)) orphans = { mayLeaveOrphans: true };
@@ -177,21 +177,6 @@ export class Family {
       hasFailedChild: undefined,
       ...orphans,
     });
-  }
-
-  /** Cancels the failed child runs whose steps a retry has reopened, but not started again. They pass that on to their children. */
-  cancelForgotten({ includeShielded = false } = {}): void {
-    const { store } = this.#run;
-    for (const [name, child] of store.entries<ChildRow>(EARLIER)) {
-      const key = name.slice(EARLIER.length);
-      const isSpared = child.cancelledBy ||
-        child.isShielded && !includeShielded;
-      if (
-        isSpared || store.get<StepRow>(key)?.child?.address === child.address
-      ) continue;
-      store.set(name, { ...child, cancelledBy: "run" });
-      sendRequest(this.#run, key, child, "cancel");
-    }
   }
 
   *#awaited(): Generator<

@@ -1,17 +1,9 @@
 /** Changes the rows of a failed or blocked run, so that its next execution goes on. */
 import { quoted } from "@devts/node/internal";
 import { roundAfter } from "../execution/children.ts";
-import {
-  EARLIER,
-  hasFailed,
-  RETRIED,
-  STEP,
-  type StepRow,
-  titleOf,
-} from "../rows.ts";
-import { sendRequest } from "./child_requests.ts";
+import { hasFailed, RETRIED, STEP, type StepRow, titleOf } from "../rows.ts";
+import { noteEarlier } from "./earlier_children.ts";
 import type { StoredRun } from "./stored_run.ts";
-import { needsVerdict } from "./verdicts.ts";
 
 /** The answer to `retry`. `note` names the failed steps that are not repeated; it is empty without any. */
 export interface Retried {
@@ -60,19 +52,10 @@ export function reopenRun(
 function reopenSteps(run: StoredRun): string {
   const kept: string[] = [];
   for (const [key, row] of run.store.entries<StepRow>(STEP)) {
-    const { child, isRetriable } = row;
-    if (child?.kind === "run" && (isRetriable || child.hasStopped)) {
-      run.store.set(EARLIER + key, { ...child, cancelledBy: undefined });
-    }
+    noteEarlier(run, key, row);
     if (row.kind === "patched" && row.isRetriable) run.store.delete(key);
     if (!hasFailed(row) || row.isCancelled) continue;
     if (row.isRetriable) {
-      // The function may never ask for this step again. Until it does, nobody has a use for the child.
-      if (needsVerdict(row)) {
-        sendRequest(run, key, row.child, "handled", {
-          keepUntil: run.keepsChildrenUntil,
-        });
-      }
       run.store.delete(key);
       run.store.set(RETRIED + key, roundAfter(row) ?? true);
     } else if (!row.isLost) kept.push(quoted(titleOf(key)));

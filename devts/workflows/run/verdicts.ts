@@ -42,7 +42,7 @@ export class Verdicts {
       handling ? HANDLED : "failed",
       Math.max(ended + run.context.rules.keepFailed, keepUntil),
     );
-    this.judgeAll(verdict);
+    this.judgeAll(verdict, keepUntil > 0);
   }
 
   /** Notifies the children that an ancestor is gone, as soon as this run has ended. */
@@ -51,15 +51,17 @@ export class Verdicts {
     else this.#run.update({ isOrphan: true });
   }
 
-  /** Sends a verdict to all failed children that need it. */
-  judgeAll(verdict: Verdict | null): void {
+  /** Sends a verdict to all failed children that need it. With `mayRetry`, even handled ones must stay. */
+  judgeAll(verdict: Verdict | null, mayRetry = false): void {
     const { state, hasFailedChild } = this.#run.head ?? {};
     if (!hasFailedChild && state !== "failed") return;
-    for (const key of this.#run.store.names(STEP, {})) this.judge(key, verdict);
+    for (const key of this.#run.store.names(STEP, {})) {
+      this.judge(key, verdict, mayRetry);
+    }
   }
 
   /** Sends a verdict to the child of a step, if that has failed and needs it. */
-  judge(key: string, given: Verdict | null): void {
+  judge(key: string, given: Verdict | null, mayRetry = false): void {
     if (!given) return;
     const row = this.#run.store.get<StepRow>(key);
     if (!row || !needsVerdict(row)) return;
@@ -69,7 +71,7 @@ export class Verdicts {
     const verdict = isUseless ? "handled" : given;
     if (row.child.verdict === verdict) return;
     this.#run.store.set(key, { ...row, child: { ...row.child, verdict } });
-    this.#send(key, row.child, verdict);
+    this.#send(key, row.child, verdict, { mayRetry });
   }
 
   /** Notifies the children that this run or an ancestor is gone. */
@@ -91,11 +93,11 @@ export class Verdicts {
     key: string,
     child: ChildRow,
     verdict: Verdict,
-    { isGone = false } = {},
+    { isGone = false, mayRetry = false } = {},
   ): void {
-    const keepUntil = verdict === "unhandled"
-      ? this.#run.keepsChildrenUntil
-      : 0;
+    const isKept = verdict === "unhandled" || mayRetry;
+    // Even a time in the past tells the child to keep its own children.
+    const keepUntil = isKept ? Math.max(1, this.#run.keepsChildrenUntil) : 0;
     sendRequest(this.#run, key, child, verdict, { keepUntil, isGone });
   }
 }

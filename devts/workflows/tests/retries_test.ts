@@ -1,7 +1,7 @@
 /** A retry of a run neither repeats nor forgets the work of its children. */
 import { assert, assertEquals } from "@std/assert";
 import { type Jobs, jobs } from "../../jobs/mod.ts";
-import type { Workflow } from "../mod.ts";
+import { type Workflow, workflow } from "../mod.ts";
 import { SAFE } from "../rule_sets.ts";
 import { testRule } from "./_faults.ts";
 import { HOUR, Lab, MINUTE } from "./_lab.ts";
@@ -37,7 +37,11 @@ testRule(
       0,
     ]);
   },
-  { file: "retry.ts", code: "if (needsVerdict(row))", fault: "if (false)" },
+  {
+    file: "earlier_children.ts",
+    code: '"job" && isOwed',
+    fault: '"job" && false',
+  },
 );
 
 /** Retries a run whose child has failed with an open job, and ends it without the child. */
@@ -79,14 +83,14 @@ testRule(
   forgets("cancel"),
   {
     file: "runner.ts",
-    code: "this.#family.cancelForgotten();",
+    code: 'settleEarlier(this.#run, "unshielded");',
     fault: "",
   },
 );
 
 testRule("so does the end of the run", forgets("return"), {
   file: "family.ts",
-  code: "this.cancelForgotten({ includeShielded: true });",
+  code: 'settleEarlier(this.#run, "all");',
   fault: "",
 });
 
@@ -129,3 +133,37 @@ Deno.test("a job that a retry adds again, as it has expired, has isRepeated", as
   await lab.clock.advance(0);
   assertEquals(lab.seen, [true]);
 });
+
+testRule(
+  "until a retry reaches a child run, its failures are handled, and its descendants stay",
+  async (lab) => {
+    let isPatched = false;
+    const brief = { keepFailed: HOUR, keepFailedChildren: true };
+    const flow = await lab.deploy(async (step): Promise<void> => {
+      if (isPatched) await step.waitFor("checked");
+      await step.call("sell", sales);
+    }, { keepFailedChildren: true });
+    const sales = lab.use(
+      "sales",
+      workflow((step): Promise<void> => step.call("pay", payments), brief),
+    );
+    const payments = lab.use(
+      "payments",
+      workflow(async (step): Promise<void> => {
+        await step.do("charge", lab.effect("charge"));
+        await step.call("confirm", queue, "mail");
+      }, brief),
+    );
+    const queue = queueOf(lab, () => !isPatched);
+    const id = await flow.start();
+    await lab.clock.advance(3 * HOUR);
+    isPatched = true;
+    await flow.retry(id);
+    await lab.clock.advance(HOUR);
+    assertEquals(await queue.retryAll(), 0);
+    await flow.send(id, "checked");
+    await lab.clock.advance(MINUTE);
+    assertEquals(lab.seen, ["charge", "mail"]);
+  },
+  { file: "runner.ts", code: 'settleEarlier(this.#run, "none");', fault: "" },
+);

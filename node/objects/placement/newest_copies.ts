@@ -9,14 +9,13 @@
 import { pause } from "@devts/routing/clock";
 import { isAway } from "../../behaviours/members.ts";
 import { RESTORE_WAIT } from "../../coordination/paxos/restore.ts";
-import type { PlacementContext } from "./placement.ts";
+import type { PlacementContext, Restore } from "./placement.ts";
 import { nodeOf, type PartitionEntry } from "./table.ts";
 
 /** Interval at which a host checks whether the restore is over, in ms. */
 const CHECK = 100;
 
-/** A restore, as one host sees it. */
-export class NewestCopies {
+export class NewestCopies implements Restore {
   isOver = false;
   readonly #context: PlacementContext;
   readonly #self: string;
@@ -30,7 +29,6 @@ export class NewestCopies {
     this.#self = self;
   }
 
-  /** `true` until this host has compared the partitions that the table gives it. */
   get isComparing(): boolean {
     const { table: { current }, owned } = this.#context;
     if (this.isOver) return false;
@@ -40,7 +38,6 @@ export class NewestCopies {
     ) ?? true;
   }
 
-  /** Returns true if a read that has waited for `time` ms must still wait for a host. */
   awaits(host: string, time: number): boolean {
     const { scope, table, hosts } = this.#context;
     const isKnown = table.current?.hosts.includes(host);
@@ -59,7 +56,7 @@ export class NewestCopies {
     return false;
   }
 
-  /** Ends the restore once all is compared. Only comparisons that this host can make have no time limit. */
+  /** Only comparisons that this host can make have no time limit. */
   async run(): Promise<void> {
     const { scope: { clock, signal }, table, owned } = this.#context;
     const until = async (

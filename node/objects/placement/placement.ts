@@ -8,12 +8,11 @@
 import type { Scope } from "../../behaviours/scope.ts";
 import type { Whereabouts } from "../../coordination/snapshot_service.ts";
 import type { OwnedPartition, PartitionContext } from "../owner/partition.ts";
-import type { Hosts } from "../replication/quorum.ts";
+import type { Hosts, RestoreWait } from "../replication/quorum.ts";
 import type { Exchange, ExchangeEvents } from "../peers/exchange.ts";
 import type { HostAnswer, HostQuery } from "../labels/label_messages.ts";
 import type { Replica, Term } from "../wire/replica.ts";
 import type { HostMonitor } from "./host_monitor.ts";
-import type { NewestCopies } from "./newest_copies.ts";
 import type { SharedTable } from "./shared_table.ts";
 import type { ObjectTable, PartitionEntry } from "./table.ts";
 
@@ -48,6 +47,14 @@ export interface PlacementContext {
   readonly times: HostTimes;
 }
 
+/** A restore of copies of the servers' files, as one host sees it: see `newest_copies.ts`. */
+export interface Restore extends RestoreWait {
+  /** `true` until this host has compared the partitions that the table gives it. */
+  readonly isComparing: boolean;
+  /** Ends the restore once all is compared. */
+  run(): Promise<void>;
+}
+
 /** Decides where partitions are stored, and which hosts may own them. */
 export interface Placement {
   /** The name of this host in the table. */
@@ -67,7 +74,7 @@ export interface Placement {
   /** `true` while a key is too large to get the replicas that it should have. */
   readonly isMoveRefused?: boolean;
   /** Missing unless the disks may be copies from different times. */
-  readonly restore?: NewestCopies | undefined;
+  readonly restore?: Restore | undefined;
   /** Reads the keys that are stored on this host, to fill a new replica. */
   readonly readOwn: PartitionContext["readOwn"];
 

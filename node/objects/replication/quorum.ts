@@ -71,11 +71,14 @@ export interface QuorumContext {
   /** Is called when the ownership of a partition ends. */
   onLost?(): void;
   /** Missing unless the disks may be copies from different times. */
-  readonly restore?: {
-    readonly isOver: boolean;
-    /** Returns true if a read that has waited for `time` ms must still wait for a host. */
-    awaits(host: string, time: number): boolean;
-  } | undefined;
+  readonly restore?: RestoreWait | undefined;
+}
+
+/** Says for which replicas a read waits after a restore. */
+export interface RestoreWait {
+  readonly isOver: boolean;
+  /** Returns true if a read that has waited for `time` ms must still wait for a host. */
+  awaits(host: string, time: number): boolean;
 }
 
 /** Is thrown inside this folder after a failover or a handoff. */
