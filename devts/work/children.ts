@@ -68,6 +68,8 @@ export type ChildRequest<Start> =
       readonly isWithdrawn?: true;
       /** With `cancel`, `true` if a verdict will follow in case the child has just failed. A parent on 0.7.0 sends none. */
       readonly hasVerdict?: true;
+      /** With `cancel`, `true` if a run that somebody has retried alone goes on. A child on 0.7.0 ignores it. */
+      readonly ifFailed?: true;
     }
   );
 

@@ -21,6 +21,7 @@ export function sendRequest(
     isGone = false,
     isUseless = isWithdrawn(run, child),
     hasVerdict = false,
+    ifFailed = false,
   } = {},
 ): void {
   const { context: { scope }, object, id, head } = run;
@@ -35,6 +36,7 @@ export function sendRequest(
     ...isGone && { isGone },
     ...isUseless && { isWithdrawn: true },
     ...hasVerdict && { hasVerdict },
+    ...ifFailed && { ifFailed },
     id: uuidOf(`${head.nonce} ${key}`),
     replyTo,
     ...keepUntil > 0 && { keepUntil },

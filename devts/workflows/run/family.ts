@@ -153,7 +153,7 @@ export class Family {
   cancelChildren(awaitsVerdict = false): void {
     const { askAt, hasFailedChild } = this.#run.head ?? {};
     if (askAt === undefined && !hasFailedChild) return;
-    settleEarlier(this.#run, "all");
+    settleEarlier(this.#run, "end");
     let orphans: { readonly mayLeaveOrphans?: true } = {};
     for (const [key, row] of this.#run.store.entries<StepRow>(STEP)) {
       if (mayOrphan(row)) orphans = { mayLeaveOrphans: true };

@@ -115,7 +115,7 @@ export class ParentLink {
     });
   }
 
-  #cancel(head: Head, { hasVerdict }: LaterRequest): void {
+  #cancel(head: Head, { hasVerdict, ifFailed }: LaterRequest): void {
     const { family, verdicts } = this.#child;
     // If its compensation fails, somebody must repair that.
     const awaitsVerdict = hasVerdict && head.state === "failed";
@@ -124,7 +124,7 @@ export class ParentLink {
     }
     if (head.state === "failed") return family.cancelChildren(awaitsVerdict);
     // A second cancel would abort its compensation.
-    if (!head.wasCancelled) this.#child.cancel();
+    if (!head.wasCancelled && !ifFailed) this.#child.cancel();
   }
 
   /** Refuses a step that wants the id of this run. */

@@ -83,14 +83,14 @@ testRule(
   forgets("cancel"),
   {
     file: "runner.ts",
-    code: 'settleEarlier(this.#run, "unshielded");',
+    code: 'settleEarlier(this.#run, "cancel");',
     fault: "",
   },
 );
 
 testRule("so does the end of the run", forgets("return"), {
   file: "family.ts",
-  code: 'settleEarlier(this.#run, "all");',
+  code: 'settleEarlier(this.#run, "end");',
   fault: "",
 });
 
@@ -165,5 +165,19 @@ testRule(
     await lab.clock.advance(MINUTE);
     assertEquals(lab.seen, ["charge", "mail"]);
   },
-  { file: "runner.ts", code: 'settleEarlier(this.#run, "none");', fault: "" },
+  { file: "runner.ts", code: 'settleEarlier(this.#run, "halt");', fault: "" },
 );
+
+Deno.test("a retry sends nothing to a queue that a deploy has dropped", async () => {
+  await using lab = new Lab();
+  const old = await lab.deploy((step): Promise<unknown> =>
+    step.call("card", queue, "card")
+  );
+  const queue = queueOf(lab, () => true);
+  const id = await old.start();
+  await lab.clock.advance(MINUTE);
+  const flow = await lab.deploy(() => {}, { keep: MINUTE });
+  await flow.retry(id);
+  await lab.clock.advance(HOUR);
+  assertEquals(await flow.get(id), null);
+});
