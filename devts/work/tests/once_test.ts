@@ -714,7 +714,7 @@ const RULES: Readonly<Record<string, Rule>> = {
     },
   },
 
-  "a replaced attempt publishes only if its once has committed": {
+  "a replaced attempt publishes to other features only after a strict once": {
     async check(shop) {
       const { jobs } = shop.parts;
       const queue = shop.node.use("sales", jobs<string>(PATIENT));
@@ -725,32 +725,45 @@ const RULES: Readonly<Record<string, Rule>> = {
         begun++;
         await resumed.passed;
         if (item !== "draft") {
-          await once(shop.pool, (tx) => shop.sell(tx, item));
+          await once(shop.pool, (tx) => shop.sell(tx, item), {
+            strict: item !== "lenient",
+          });
         }
         publish(mails, item);
+        if (item === "old") publish(queue, "next");
       });
-      for (const id of ["draft", "old"]) await queue.add(id, { id });
-      await eventually(() => begun === 2);
+      for (const id of ["draft", "lenient", "old"]) await queue.add(id, { id });
+      await eventually(() => begun === 3);
       for (const data of ["skipped", "new"]) {
-        for (const id of ["draft", "old"]) {
+        for (const id of ["draft", "lenient", "old"]) {
           await queue.add(`${data}-${id}`, { id, replace: true });
         }
       }
       resumed.open();
-      for (const id of ["draft", "old"]) await queue.result(id);
+      for (const id of ["draft", "lenient", "old"]) await queue.result(id);
       // The items of one queue arrive in order.
       await queue.add("z");
       const mailed = async (): Promise<unknown[]> =>
         (await Array.fromAsync(mails.list("waiting"), ({ data }) => data))
           .sort();
       await eventually(async () => (await mailed()).includes("z"));
-      assertEquals((await mailed()).join(" "), "new-draft new-old old z");
-      assertEquals(await shop.sold(), "new-draft new-old old z");
+      assertEquals(
+        (await mailed()).join(" "),
+        "new-draft new-lenient new-old old z",
+      );
+      assertEquals(
+        await shop.sold(),
+        "lenient new-draft new-lenient new-old old z",
+      );
+      assertMatch(
+        shop.log.lines.map(({ text }) => text).join(),
+        /"lenient" was replaced while it ran/,
+      );
     },
-    faults: [["mustPublish && items", "false", "jobs", "queue.ts"]],
+    faults: [["if (isStrict)", "if (false)", "jobs", "queue.ts"]],
   },
 
-  "a retry refuses to add a cancelled job again once its receipt may be gone": {
+  "a retry refuses to add an expired job again once its receipt may be gone": {
     async check(shop) {
       const queue = shop.node.use("sales", shop.parts.jobs<string>(PATIENT));
       const flow = shop.node.use(
@@ -761,16 +774,20 @@ const RULES: Readonly<Record<string, Rule>> = {
       );
       const id = await flow.start();
       await assertRejects(() => flow.result(id));
+      const job = (await flow.get(id))?.steps[0]?.child?.id ?? "";
       const start = Date.now();
-      {
-        using clock = testClock(start + 71 * HOUR);
+      // First the receipt still stays, and then the job.
+      for (const hours of [71, 73]) {
+        using clock = testClock(start + hours * HOUR);
+        if (hours < 72) await queue.remove(job);
         assert(await flow.retry(id, { restart: false }));
         await eventually(async () => {
           await clock.advance(1);
           return (await flow.get(id))?.state === "failed";
         });
       }
-      using _clock = testClock(start + 73 * HOUR);
+      using _clock = testClock(start + 74 * HOUR);
+      await queue.remove(job);
       await assertRejects(
         () => flow.retry(id, { restart: false }),
         Error,

@@ -96,7 +96,7 @@ export class WorkflowCommands {
     return {
       cause: `the job ${quoted(job.id)} of ${
         quoted(job.name)
-      } was cancelled, and may be older than keepReceipts. If it has run,`,
+      } was removed or has expired, and its receipt may be older than keepReceipts. If it has run,`,
       needsConsent: root.confirmsJobs === true,
     };
   }

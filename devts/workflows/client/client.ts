@@ -20,6 +20,7 @@ import {
   type Addressee,
   commitOfCaller,
   type InternalObjects,
+  senderOf,
   watchSourceOf,
 } from "@devts/node/objects/internal";
 import { notePlainCall } from "../../work/attempts/plain_calls.ts";
@@ -365,8 +366,13 @@ export class WorkflowClient<I, R> implements Workflow<I, R>, RunSearch {
     const own = { ...ruleSet, confirmsRestarts: this.#confirmsRestarts };
     const confirmsJobs = !internalsOf(scope).node.defaults.restart;
     return this.#call("read", id, [], async (runner) => {
-      const since = scope.wallClock() - receipts.keep;
-      const plan = await readRetryPlan(runner, own, since);
+      const plan = await readRetryPlan(
+        runner,
+        own,
+        async ({ name, id }, since) =>
+          since < scope.wallClock() - receipts.keep &&
+          await senderOf(scope, name)?.target.has?.(id) === false,
+      );
       return plan && { ...plan, confirmsJobs };
     });
   }

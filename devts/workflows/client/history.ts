@@ -33,7 +33,7 @@ export interface RetryPlan {
   readonly children: readonly StepChild[];
   /** `true` if the command line must ask before one of them restarts. */
   readonly confirmsRestarts: boolean;
-  /** A cancelled job that it adds again, and whose receipt of `once` may have expired. A server of 0.7.0 names none. */
+  /** A job that it adds again, as that is gone, and whose receipt of `once` may have expired. A server of 0.7.0 names none. */
   readonly oldJob?: StepChild | undefined;
   /** `true` if the command line must ask before that. */
   readonly confirmsJobs?: boolean;
@@ -58,12 +58,12 @@ async function readRows(
 /**
  * Returns `null` if there is no run.
  *
- * @param receiptsSince Time from which on all receipts are still stored, in ms since 1970.
+ * @param mayRepeat Resolves to true if the `once` of a job could repeat. It has not run before `since`, in ms since 1970.
  */
 export async function readRetryPlan(
   runner: Remote<Runner>,
   own: RuleSet,
-  receiptsSince: number,
+  mayRepeat: (job: StepChild, since: number) => Promise<boolean>,
 ): Promise<RetryPlan | null> {
   const read = await readRows(runner);
   if (!read) return null;
@@ -78,11 +78,10 @@ export async function readRetryPlan(
     const resumes = !cancelLasts && order === undefined && child?.hasStopped;
     if (!child || !isRetriable && !resumes) continue;
     if (child.kind === "run") children.push(childOf(child));
-    // A queue keeps a cancelled job only briefly. An earlier round may have written the receipt.
-    const isOld = (child.round ? summary.started : started) < receiptsSince;
-    if (child.kind === "job" && child.hasStopped && isOld) {
-      oldJob = childOf(child);
-    }
+    if (child.kind !== "job" || oldJob) continue;
+    // An earlier round may have written the receipt.
+    const since = child.round ? summary.started : started;
+    if (await mayRepeat(child, since)) oldJob = childOf(child);
   }
   const { confirmsRestarts } = own;
   return { state: summary.state, children, confirmsRestarts, oldJob };

@@ -15,6 +15,8 @@ const MAX_CONFIRMED = 1_000;
 
 /** A feature, or a key of one, to which objects can publish. */
 export interface OutboxTarget<Item> {
+  /** Resolves to true if a queue has a job with this id. */
+  has?(id: string): Promise<boolean>;
   /** Maximum size of the items of a delivery, in bytes. */
   readonly maxBytes: number;
   /** Says why the target takes no further item, and what to do, unless its results do. */
