@@ -32,8 +32,6 @@ export interface Begun {
   readonly isPipelined?: boolean;
   /** `true` if `begin` travels with the next statement, although a subclass of the client may look for it. */
   readonly hidesBegin?: boolean;
-  /** `true` if the library is known to send `commit` only once. Otherwise, devts asks the database for the outcome. */
-  readonly isCommitReliable?: boolean;
   /** Runs the statements of devts, which do not pass the gate. */
   readonly query: Query;
   /** `true` if a statement costs less without parameters, as the driver prepares none. */

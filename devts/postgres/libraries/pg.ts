@@ -107,7 +107,6 @@ export class HeldConnection {
       given,
       gate: this.#gate,
       query,
-      isCommitReliable: true,
       prefersLiterals: true,
       hidesBegin: this.#begin === "deferred" && overridesQuery(this.#client),
       // An empty statement causes no error, even in a transaction that has failed.

@@ -34,7 +34,6 @@ export function begunIn(transaction: Properties): Begun {
     }),
     gate,
     isExclusive: true,
-    isCommitReliable: true,
     query: queryBy(transaction, "query"),
     // No second connection could interrupt a statement, and the rollback has no time limit.
     probe: () => Promise.resolve(),

@@ -115,16 +115,24 @@ async function runCallback(
       gate.admit();
       const value: unknown = Reflect.get(target, name);
       if (name !== "$transaction" || typeof value !== "function") return value;
-      return (work: unknown, ...options: unknown[]): unknown => {
-        const nested = typeof work !== "function"
-          ? work
-          : (inner: Properties) => runCallback(inner, gate, (one) => work(one));
-        return gate.pass(() => value.call(given, nested, ...options));
-      };
+      return (work: unknown, ...options: unknown[]): unknown =>
+        gate.pass(() => {
+          if (Array.isArray(work)) gate.beforeBatch?.();
+          const nested = typeof work !== "function"
+            ? work
+            : (inner: Properties, ...rest: unknown[]) =>
+              runCallback(inner, gate, (one) => work(one, ...rest));
+          return value.call(given, nested, ...options);
+        });
     },
   });
   try {
-    return await callback(given);
+    const result = await callback(given);
+    if (!hasNested(transaction)) return result;
+    // If that one ended meanwhile, Prisma would report the commit of a failed transaction as a success.
+    throw new TypeError(
+      "Cannot commit once(): a function has returned while its nested transaction is still open. Await each $transaction",
+    );
   } finally {
     if (hasNested(transaction)) await fail(transaction).catch(() => {});
   }

@@ -44,7 +44,10 @@ export const SQL: Library = {
       name: "handle",
       pool: at(query, "handler"),
       poolOf: (one) => one.executed ? null : at(one, "handler"),
-      beforeUse: reserveFirst,
+      beforeUse(one): void {
+        reserveFirst(one);
+        unprepareCommit(one);
+      },
     };
   },
   async transact(pool, body) {
@@ -70,7 +73,10 @@ function reserveFirst(begin: Properties): void {
   async function send(): Promise<void> {
     let connection: Properties | undefined;
     // As this returns nothing, the pool sends no further query there until this one has ended.
-    const onexecute = (one: Properties): void => void (connection = one);
+    function onexecute(one: Properties): void {
+      // With several hosts, only this hook reports the loss of a new connection.
+      connection = Object.assign(one, { onclose: begin.reject });
+    }
     while (!connection) {
       const args = [["select 1"], [], handler, null, {
         simple: true,
@@ -87,6 +93,15 @@ function reserveFirst(begin: Properties): void {
     handler: () =>
       outsideSections(send).catch((error) => invoke(begin, "reject", error)),
   });
+}
+
+/**
+ * Version 3 prepares its `commit`. Behind a pooler, the backend may not know that statement, which fails the
+ * transaction. The library then repeats it, and reports the rollback as a success.
+ */
+function unprepareCommit(query: Properties): void {
+  if (at(query, "strings")[0] !== "commit") return;
+  Object.assign(at(query, "options"), { prepare: false });
 }
 
 /** A transaction has `savepoint`, and a reserved connection `release`. */

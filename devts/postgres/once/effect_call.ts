@@ -26,6 +26,7 @@ import {
 import {
   SLOW_BEGIN,
   SLOW_EXCLUSIVE,
+  warnOfBatch,
   warnOfBegin,
   warnOfCommit,
   warnOfConflicts,
@@ -46,16 +47,16 @@ import { endedError } from "../libraries/gate.ts";
 import type { Begun, Library } from "../libraries/library.ts";
 import { adoptPool } from "../libraries/pg.ts";
 import { arrayOf, idOf, packName } from "./receipt_ids.ts";
-import {
-  checkWhole,
-  outsideError,
-  partialError,
-  readStatus,
-  statusOf,
-} from "./partial.ts";
+import { checkWhole, outsideError, partialError, statusOf } from "./partial.ts";
 import { integer, nullable } from "../results.ts";
 import { newToken, type Token, type Tokens } from "./tokens.ts";
-import { libraryOf, noPool, stateOf, WRAPPER } from "../transactions.ts";
+import {
+  isSqlError,
+  libraryOf,
+  noPool,
+  stateOf,
+  WRAPPER,
+} from "../transactions.ts";
 import { type Caller, type Turns, turnsAt } from "./turns.ts";
 
 const FOUND = nullable(RECEIPTS);
@@ -209,7 +210,6 @@ export class EffectCall {
             "Cannot commit once(): a wrapper of its transaction has rolled back, or caught an error of SQL",
           );
         }
-        await this.#confirm(one);
         return this.#committed(one, result);
       } catch (error) {
         const answer = await this.#failed(one, error);
@@ -317,6 +317,10 @@ export class EffectCall {
     const isNew = this.#all.map((id) => left.delete(id));
     const { gate } = begun;
     gate.onAbandoned = () => abandon(this.#context.node, gate);
+    gate.beforeBatch = () => {
+      if (request.strict) throw batchError();
+      warnOfBatch(this.#context.node);
+    };
     const before = gate.admitted;
     const returns = Promise.withResolvers<boolean>();
     one.returns = returns.promise;
@@ -445,21 +449,6 @@ export class EffectCall {
     );
   }
 
-  /** Throws if the database has rolled back a transaction that its library reports as committed. */
-  async #confirm(one: Try): Promise<void> {
-    const { database } = this.#context;
-    if (one.phase !== "committing" || one.begun?.isCommitReliable) return;
-    const status = await readStatus(database, one.id).catch(() => "unknown");
-    // In a test, a wrapper of the application may keep the transaction open.
-    if (status === "committed" || status === "in progress") return;
-    if ((await this.#lookUp(one)).length === this.#ids.length) return;
-    // After a failover, the owner lets the handler run again.
-    if (database.instance.number !== one.instance) return;
-    throw new Error(
-      "Cannot commit once(): its library has reported a commit, but PostgreSQL has rolled back. Behind a pooler, give postgres.js the option prepare: false. With Prisma, await each nested transaction",
-    );
-  }
-
   #committed({ instance, fresh }: Try, result: EffectResult): EffectAnswer {
     const { counters } = this.#context;
     counters.receiptsWritten += fresh.length;
@@ -544,11 +533,9 @@ export class EffectCall {
       ),
     ]);
     if (hasReturned && !one.hasRemainder) return null;
-    const isSqlError = /^[0-9A-Z]\d[0-9A-Z]{3}$/.test(
-      stateOf(this.#library, cause),
-    );
+    const isOfSql = isSqlError(this.#library, cause);
     // No statement is known to be missing, so it may have committed all of its SQL.
-    if (!strict && !hasReturned && !isSqlError && !this.#signal.aborted) {
+    if (!strict && !hasReturned && !isOfSql && !this.#signal.aborted) {
       warnOfCommit(node);
       return null;
     }
@@ -632,6 +619,12 @@ export class EffectCall {
       order: "",
     });
   }
+}
+
+function batchError(): TypeError {
+  return new TypeError(
+    "Cannot use tx.$transaction([...]) inside once(): Prisma would commit that array by itself, and again in each attempt. Pass a function instead, or await each operation",
+  );
 }
 
 function idleError(lease: number, thrown: unknown): Error {

@@ -96,6 +96,14 @@ export function warnOfReadOnly(node: BackendContext): void {
   );
 }
 
+export function warnOfBatch(node: BackendContext): void {
+  warn(
+    node,
+    "batch",
+    "the function of once() has called tx.$transaction([...]). Prisma commits that array by itself, so a retry repeats its writes. Pass a function instead, or await each operation",
+  );
+}
+
 export function warnOfCommit(node: BackendContext): void {
   warn(
     node,

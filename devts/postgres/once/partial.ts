@@ -7,18 +7,16 @@ import { call, type Database } from "../database.ts";
 import { string } from "../results.ts";
 import { type EffectSql, RECEIPTS, type Receipts } from "./effect_sql.ts";
 
-/** Resolves to the result of `pg_xact_status` in the current instance. */
-export function readStatus(database: Database, id: string): Promise<string> {
-  return database.read(`select to_json(pg_xact_status('${id}'))::text`, string);
-}
-
-/** Resolves to the status of a transaction of some instance, or to `"unknown"`. */
+/** Resolves to the result of `pg_xact_status`, or to `"unknown"`. */
 export async function statusOf(
   database: Database,
   { instance, id }: { readonly instance: number; readonly id: string },
 ): Promise<string> {
   try {
-    const status = await readStatus(database, id);
+    const status = await database.read(
+      `select to_json(pg_xact_status('${id}'))::text`,
+      string,
+    );
     if (status !== "committed") return status;
     // A failover can reuse the id, and any call notices one.
     await database.once(call("find_effects", { ids: "{}" }, RECEIPTS));

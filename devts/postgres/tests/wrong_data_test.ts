@@ -218,7 +218,7 @@ Deno.test({
         const before = await marked();
         const { result } = trial.call(async (tx) => {
           await tx.run("commit");
-          throw new RangeError("declined");
+          throw Object.assign(new RangeError("declined"), { code: "E1001" });
         }, { strict });
         await assertRejects<Error>(
           () => result,
@@ -291,7 +291,7 @@ Deno.test({
     });
 
     await test.step({
-      name: "a commit that PgBouncer turns into a rollback is no success",
+      name: "postgres.js commits on a backend of PgBouncer that is new to it",
       ignore: !PGBOUNCER_BIN,
       async fn() {
         await using pooler = await PgBouncer.start(server);
@@ -303,17 +303,87 @@ Deno.test({
           ).result;
         await sell();
         await trial.sql("delete from sales");
-        // This takes the only backend that knows the prepared `commit`.
+        // This takes the only backend that would know a prepared `commit`.
         const other = clients.adopt(
           new pg.Client(pooler.url),
           (one) => one.end(),
         );
         await other.connect();
         await other.query("begin");
-        await assertRejects(sell, Error, "prepare: false");
+        await sell();
         await other.query("rollback");
-        assertEquals(await trial.sold(), "");
+        assertEquals(await trial.sql("delete from sales returning item"), [{
+          item: "a",
+        }]);
       },
+    });
+
+    await test.step("postgres.js with two hosts reports the loss of a new connection", async () => {
+      await using address = await DatabaseAddress.of(server);
+      await using clients = new AsyncDisposableStack();
+      const { host } = new URL(address.url);
+      const db = newSql(clients, address.url.replace(host, `${host},${host}`), {
+        debug: (_: number, text: string) =>
+          text === "select 1" && address.cut(),
+      });
+      const { result } = trial.job((once) => once(db, () => {}));
+      await assertRejects(() => result, Error, "CONNECTION_CLOSED");
+    });
+
+    await test.step("a wrapper may roll back on purpose", async () => {
+      const db = {
+        async transaction(work: (tx: pg.PoolClient) => unknown): Promise<void> {
+          const client = await pool.connect();
+          await client.query("begin");
+          await work(client);
+          await client.query("rollback");
+          client.release();
+        },
+      };
+      await trial.job((once) =>
+        once(db, async (tx) => void await tx.query(SELL))
+      ).result;
+      assertEquals(await trial.sold(), "");
+    });
+
+    await test.step("a nested callback of Prisma gets the arguments of an extension", async () => {
+      const prisma = stack.adopt(prismaClient(url), (one) => one.$disconnect());
+      const db = prisma.$extends({
+        client: {
+          $transaction(work: (tx: unknown, extra: string) => unknown): unknown {
+            return Reflect.apply(prisma.$transaction, this, [
+              (tx: unknown) => work(tx, "extra"),
+            ]);
+          },
+        },
+      });
+      const { result } = trial.job((once) =>
+        once(
+          db,
+          (tx) =>
+            invoke(
+              propertiesOf(tx),
+              "$transaction",
+              (_: unknown, extra: string) => extra,
+            ),
+        )
+      );
+      assertEquals(await result, "extra");
+    });
+
+    await test.step("a nested batch of Prisma is refused with strict, and otherwise warns", async () => {
+      const db = stack.adopt(prismaClient(url), (one) => one.$disconnect());
+      const sell = (strict: boolean): Promise<unknown> =>
+        trial.job((once) =>
+          once(db, (tx) => tx.$transaction([tx.$executeRawUnsafe(SELL)]), {
+            strict,
+          })
+        ).result;
+      await assertRejects(() => sell(true), TypeError, "Pass a function");
+      assertEquals(await trial.sold(), "");
+      await sell(false);
+      assertMatch(trial.warnings.join(), /commits that array by itself/);
+      await trial.sql("delete from sales");
     });
 
     await test.step("a nested transaction of Prisma that outlasts its parent commits nothing", async () => {
@@ -351,7 +421,11 @@ Deno.test({
               await end(tx);
             })
           );
-          await assertRejects(() => result);
+          await assertRejects(
+            () => result,
+            Error,
+            end === leaveOpen ? "is still open" : "",
+          );
           await nested;
           assertEquals(await trial.sold(), "");
         }
