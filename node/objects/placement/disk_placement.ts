@@ -133,7 +133,9 @@ export class DiskPlacement implements Placement {
     scope.draining.addEventListener("abort", () => this.#shortage.set(null));
     this.#startEpoch = epochAt(scope.wallClock());
     this.#isRestored = context.acceptsLoss && disk.tableId !== "";
-    if (this.#isRestored) this.restore = new NewestCopies(context, this.self);
+    if (this.#isRestored) {
+      this.restore = new NewestCopies(context, this.self, disk);
+    }
     serveReplica(exchange, disk.uid, disk);
     exchange.on(LABEL_ENTRIES, async (reader) => {
       const answer = await this.searchLabels(readJson(reader, isHostQuery));

@@ -8,8 +8,10 @@
  */
 import { pause } from "@devts/routing/clock";
 import { isAway } from "../../behaviours/members.ts";
+import { warnEvery } from "../../common/warnings.ts";
+import type { OwnedPartition } from "../owner/partition.ts";
 import { RESTORE_WAIT } from "../../coordination/paxos/restore.ts";
-import type { PlacementContext, Restore } from "./placement.ts";
+import type { Placement, PlacementContext, Restore } from "./placement.ts";
 import { nodeOf, type PartitionEntry } from "./table.ts";
 
 /** Interval at which a host checks whether the restore is over, in ms. */
@@ -19,12 +21,18 @@ export class NewestCopies implements Restore {
   isOver = false;
   readonly #context: PlacementContext;
   readonly #self: string;
+  readonly #disk: Pick<Placement, "storageErrors">;
   /** The hosts that have not answered in time. */
   readonly #skipped = new Set<string>();
   /** Since when the voters have waited for absent servers, in ms. */
   #since = Infinity;
 
-  constructor(context: PlacementContext, self: string) {
+  constructor(
+    context: PlacementContext,
+    self: string,
+    disk: Pick<Placement, "storageErrors">,
+  ) {
+    this.#disk = disk;
     this.#context = context;
     this.#self = self;
   }
@@ -56,9 +64,9 @@ export class NewestCopies implements Restore {
     return false;
   }
 
-  /** Only comparisons that this host can make have no time limit. */
+  /** A comparison has no time limit, as long as it does not fail. */
   async run(): Promise<void> {
-    const { scope: { clock, signal }, table, owned } = this.#context;
+    const { scope: { clock, signal, logger }, table, owned } = this.#context;
     const until = async (
       isDone: () => boolean | Promise<boolean>,
     ): Promise<void> => {
@@ -70,15 +78,30 @@ export class NewestCopies implements Restore {
     this.#since = clock.now();
     await until(() => table.current !== null);
     const end = clock.now() + RESTORE_WAIT;
-    await until(() =>
-      clock.now() < end
-        ? this.#isAllCompared()
-        : owned.values().every(({ quorum }) =>
-          quorum.isCompared ||
-          !quorum.majority((host) => quorum.isAlive(host))
-        )
-    );
+    await until(async () => clock.now() >= end || await this.#isAllCompared());
+    const isStuck = ({ quorum }: OwnedPartition): boolean =>
+      quorum.repairFailedAt > end || this.#disk.storageErrors > 0 ||
+      !quorum.majority((host) => quorum.isAlive(host));
+    const left = (): OwnedPartition[] =>
+      [...owned.values()].filter(({ quorum }) =>
+        hasMinority(quorum) && !quorum.isCompared
+      );
+    await until(() => {
+      const { length } = left().filter((one) => !isStuck(one));
+      if (length === 0) return true;
+      warnEvery(
+        { clock, logger },
+        RESTORE_WAIT,
+        "restore",
+        `is not ready, as it still compares the replicas of ${length} partitions`,
+      );
+      return false;
+    });
     this.isOver = true;
+    if (signal.aborted || left().length === 0) return;
+    logger.warn(
+      "goes on although it cannot compare all replicas, so some objects may continue from an older copy. Look for a damaged file or a missing server in the logs of all servers",
+    );
   }
 
   /** An owner that still compares takes no partitions, so it is not ready. */
@@ -100,6 +123,6 @@ export class NewestCopies implements Restore {
 }
 
 /** Returns true if a majority can leave out a replica. */
-function hasMinority({ copies }: PartitionEntry): boolean {
+function hasMinority({ copies }: Pick<PartitionEntry, "copies">): boolean {
   return copies.length > 2;
 }

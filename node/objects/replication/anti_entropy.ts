@@ -135,6 +135,7 @@ export class AntiEntropy {
         await this.#compare();
       }
     } catch (error) {
+      this.#context.quorum.repairFailedAt = clock.now();
       for (const [host, { keys, isAll }] of taken) {
         missing.add(host, keys, isAll);
       }

@@ -110,6 +110,8 @@ export class Quorum {
   isLost = false;
   /** `true` once anti-entropy has compared the replicas that answer. */
   isCompared = false;
+  /** Time at which a repair or a comparison has last failed, as for an unreadable key. */
+  repairFailedAt = -Infinity;
   /** Number of times that the owner had to ask before it could answer a read. */
   confirms = 0;
   /**

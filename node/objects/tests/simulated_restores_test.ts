@@ -2,6 +2,8 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { testSeeds } from "../../../tests/harness/seeds.ts";
 import { mutantTest } from "../../../tests/harness/_mutant.ts";
+import { Disk } from "../../sim/disk.ts";
+import type { Storage, StoredTable } from "../../storage/types.ts";
 import { KeyedObject } from "../api/keyed_object.ts";
 import { hasParts } from "./_simulation.ts";
 import { internalObjects } from "../objects.ts";
@@ -132,4 +134,49 @@ Deno.test("no server is ready while another one waits for a copy, as it may get 
   await servers.pass(20_000);
   assertEquals(ready, []);
   await servers.start("e");
+});
+
+/** A disk that can lose the ability to read the rows with lines. */
+class DamagedDisk extends Disk {
+  isDamaged = false;
+
+  override attach(machine: Parameters<Disk["attach"]>[0]): Storage {
+    const storage = super.attach(machine);
+    return {
+      open: async (identity) => {
+        const table = await storage.open(identity);
+        const list: StoredTable["list"] = async (prefix, after) => {
+          const rows = await table.list?.(prefix, after) ?? [];
+          const isHit = this.isDamaged &&
+            rows.some(({ key }) => key.includes("line/"));
+          if (isHit) throw new Error("damaged");
+          return rows;
+        };
+        return { ...table, list };
+      },
+    };
+  }
+}
+
+Deno.test("a restore ends with a warning if the newest copy cannot be read", async () => {
+  const servers = new Servers();
+  const disk = new DamagedDisk({ selects: true });
+  servers.disks.set("c", disk);
+  await servers.start(...VOTERS);
+  await servers.pass(5_000);
+  const copies = ["a", "b"].map((id) =>
+    [id, servers.disks.get(id)?.copy()] as const
+  );
+  await servers.write("a", 0);
+  await servers.pass(1_000);
+  servers.crash(...VOTERS);
+  for (const [id, copy] of copies) servers.disks.set(id, copy ?? new Disk());
+  disk.isDamaged = true;
+  servers.options = { voters: VOTERS, acceptLoss: true };
+  await servers.start(...VOTERS);
+  const lines = VOTERS.flatMap((id) => servers.get(id).log.of("warn"));
+  assert(
+    lines.some((line) => line.includes("cannot compare")),
+    lines.join("\n"),
+  );
 });
