@@ -36,14 +36,6 @@ export type Exception =
 /** All exceptions. */
 export const EXCEPTIONS: readonly Exception[] = [
   {
-    file: "devts/postgres/roles_test.ts",
-    test:
-      "the rights of roles > an adding role of version 4 replaces jobs until it is named again",
-    error: 'the schema "b" lacks the tables',
-    internal:
-      "It imitates an old schema by cutting migrations 5 and 6 out of the SQL, and so leaves migration 7 in.",
-  },
-  {
     file: "devts/jobs/jobs_test.ts",
     test:
       "instanceof accepts the errors of another copy of the module, but not those of a base class",

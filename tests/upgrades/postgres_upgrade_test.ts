@@ -73,7 +73,7 @@ Deno.test({
     await fleet.progress();
     for (const next of [RELAYED, {}, OLD, OLD]) {
       await extras.during(fleet.start(next));
-      assertEquals(await version(), 7);
+      assertEquals(await version(), 6);
       await extras.round();
       await fleet.progress();
       await extras.during(fleet.signalFirst(1, "SIGTERM"));
