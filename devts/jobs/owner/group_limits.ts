@@ -5,7 +5,7 @@
  * Invariant: a group that holds a tenant has a running attempt or a wake, and either releases that tenant.
  */
 import type { KeyStore } from "@devts/node/objects/internal";
-import { GROUP_RATE, type RateRow } from "../rows.ts";
+import { GROUP_RATE, type RateRow, tenantOf } from "../rows.ts";
 import type { Entry } from "./entry.ts";
 import type { KeysContext } from "./keys.ts";
 import { Order } from "./order.ts";
@@ -55,7 +55,7 @@ export class GroupLimits {
 
   /** Returns the group for which the attempts of a job count. */
   of(entry: Entry): string {
-    return this.#isOn ? entry.group || entry.key : "";
+    return this.#isOn ? tenantOf(entry) : "";
   }
 
   /** Continues with the stored attempts of a group. */
