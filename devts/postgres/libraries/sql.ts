@@ -83,10 +83,14 @@ function reserveFirst(begin: Properties): void {
         onexecute,
       }];
       await invoke(Reflect.construct(constructor, args), "forEach", () => {
-        if (!connection) return;
-        invoke(options, "onexecute", connection);
-        invoke(connection, "execute", begin);
+        // The library may still repeat an earlier query there. It calls `reserved` when all of them have ended.
+        const reserved = Object.assign(start, { release: true });
+        if (connection) Object.assign(connection, { reserved });
       });
+    }
+    function start(): void {
+      invoke(options, "onexecute", connection);
+      invoke(propertiesOf(connection), "execute", begin);
     }
   }
   Object.assign(begin, {

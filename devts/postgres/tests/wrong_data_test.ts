@@ -290,6 +290,27 @@ Deno.test({
       }
     });
 
+    await test.step("a begin of postgres.js does not overtake a query that is repeated after a migration", async () => {
+      const client = newSql(stack, url, { max: 1 });
+      const read = (): Promise<unknown[]> =>
+        client`select * from users where id = ${1}`.then((rows) => [...rows]);
+      await trial.sql("create table users as select 1 as id");
+      await read();
+      await using migration = new AsyncDisposableStack();
+      const other = migration.adopt(new pg.Client(url), (one) => one.end());
+      await other.connect();
+      await other.query("begin; alter table users add column name text");
+      const rows = read();
+      await trial.job(async (once) => {
+        const ended = once(client, () => {});
+        // By then, `once` has asked the pool for its connection.
+        await other.query("select pg_sleep(0.2); commit");
+        await ended;
+      }).result;
+      assertEquals(await rows, [{ id: 1, name: null }]);
+      assertEquals(await trial.open(), 0);
+    });
+
     await test.step({
       name: "postgres.js commits on a backend of PgBouncer that is new to it",
       ignore: !PGBOUNCER_BIN,
