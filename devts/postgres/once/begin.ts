@@ -23,8 +23,8 @@ import {
   type Token,
 } from "./tokens.ts";
 
-/** Time after a failure at which the caller stops waiting for the rollback, in ms. */
-const ROLLBACK_TIME = 2_000;
+/** Time after a failure or an abort at which the caller stops waiting for the rollback or the commit, in ms. */
+const END_TIME = 2_000;
 
 /**
  * The transaction that a pool or an ORM passes to its callback.
@@ -68,7 +68,7 @@ export interface Plan<T> {
   work(begun: Begun): Promise<T>;
   /** Interrupts the backend of this transaction from another connection. */
   interrupt(how: Interruption, begun: Begun): Promise<Backend>;
-  /** Is called if the rollback is overdue, and devts cannot close the connection. */
+  /** Is called if the rollback or the commit is overdue, and devts cannot close the connection. */
   stuck?(begun: Begun): void;
 }
 
@@ -86,7 +86,7 @@ class Run<T> {
   readonly #poolMethod: PoolMethod | undefined;
   /** Rejects if the caller should not wait for the library any more. */
   readonly #givenUp = Promise.withResolvers<never>();
-  /** Fails the current phase: the wait for a connection, or the work. It has no effect on a commit. */
+  /** Fails the current phase: the wait for a connection, or the work. It cannot stop a commit. */
   #fail: (reason: unknown) => void = this.#givenUp.reject;
   #done: { readonly value: T } | null = null;
   #failed: { readonly error: unknown } | null = null;
@@ -144,6 +144,7 @@ class Run<T> {
       if (begun.isUngated && !signal.aborted) return;
       begun.gate.close("rollback");
       if (begun.gate.outcome === "rollback") reject(reason);
+      else if (signal.aborted) this.#limitEnd(begun, reason);
     };
     const { expired } = begun;
     expired?.addEventListener("abort", () => this.#fail(expired.reason));
@@ -165,7 +166,7 @@ class Run<T> {
         isInSection(this) && originOfSection() !== begun.gate;
     } catch (error) {
       this.#failed = { error };
-      this.#limitRollback(begun, error);
+      this.#limitEnd(begun, error);
       // Without a gate, only the database can refuse the statements of a function that still runs.
       const probe = (): Promise<unknown> =>
         begun.query(signal.aborted ? failureSql(this.#plan.token) : "select 1");
@@ -185,9 +186,10 @@ class Run<T> {
     }
   }
 
-  #limitRollback(begun: Begun, error: unknown): void {
+  #limitEnd(begun: Begun, error: unknown): void {
     if (this.#isOver) return;
-    this.#cancelLimit = this.#context.clock.after(ROLLBACK_TIME, () => {
+    this.#cancelLimit?.();
+    this.#cancelLimit = this.#context.clock.after(END_TIME, () => {
       begun.destroy?.();
       if (!begun.destroy) this.#plan.stuck?.(begun);
       this.#givenUp.reject(error);

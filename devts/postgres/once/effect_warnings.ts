@@ -134,7 +134,7 @@ export function warnOfSilence(node: BackendContext): void {
   warn(
     node,
     "silence",
-    "once() cannot close a connection that does not answer its rollback, as the library hides it. It keeps its place in the pool until it answers, or TCP gives up. Check the network, and enable TCP keepalive in the driver",
+    "once() cannot close a connection that does not answer its rollback or commit, as the library hides it. It keeps its place in the pool until it answers, or TCP gives up. Check the network, and enable TCP keepalive in the driver",
   );
 }
 
