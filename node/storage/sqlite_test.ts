@@ -501,3 +501,28 @@ Deno.test("a backup of sqlite() has no trace of deleted rows", async () => {
   const copy = await Deno.readTextFile(`${temporary.path}/copy.db`);
   assert(!copy.includes("secret"));
 });
+
+/** An application that overwrites a large row. */
+const OVERWRITES = `
+import { sqlite } from ${JSON.stringify(import.meta.resolve("./sqlite.ts"))};
+const table = await sqlite(Deno.args[0]).open(${JSON.stringify(IDENTITY)});
+for (let i = 0; i < 3; i++) {
+  await table.commit([{ key: "a", value: new Uint8Array(300_000).fill(i) }]);
+}
+await table.close();
+`;
+
+Deno.test("sqlite() needs no temporary folder, which a container may lack", async () => {
+  await using dir = await folder();
+  await using temporary = await folder();
+  const program = `${dir.path}/overwrites.ts`;
+  await Deno.writeTextFile(program, OVERWRITES);
+  // SQLite removes its temporary files at once, so only this time shows them.
+  await Deno.utime(temporary.path, 1_000, 1_000);
+  const { success } = await new Deno.Command(Deno.execPath(), {
+    args: ["run", "-A", "--no-config", program, `${dir.path}/state.db`],
+    env: { SQLITE_TMPDIR: temporary.path },
+  }).output();
+  assert(success);
+  assertEquals((await Deno.stat(temporary.path)).mtime?.getTime(), 1_000_000);
+});

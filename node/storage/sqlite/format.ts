@@ -21,6 +21,8 @@ export function configure(opened: DatabaseSync): void {
   opened.exec("PRAGMA checkpoint_fullfsync = ON");
   // Free pages would keep deleted data, also in backups.
   opened.exec("PRAGMA secure_delete = ON");
+  // The journal of a large statement would need a writable temporary folder, which a container may lack.
+  opened.exec("PRAGMA temp_store = MEMORY");
   opened.exec(`PRAGMA journal_size_limit = ${LOG_SIZE}`);
 }
 
