@@ -10,7 +10,12 @@ const inRootContext = hooks?.AsyncLocalStorage.snapshot();
 
 /** Calls a function, and all that it awaits, outside the async context of the caller. */
 export function outsideRequest<T>(work: () => T): T {
-  return inRootContext ? inRootContext(work) : work();
+  if (!hooks || !inRootContext) return work();
+  if (!IS_CONTEXT_SLOW) return inRootContext(work);
+  // There, `enterWith` changes the current resource, so each call needs one of its own.
+  return inRootContext(() =>
+    new hooks.AsyncResource("devts").runInAsyncScope(work)
+  );
 }
 
 /** A value that follows the work for which it was set, also after an `await`. */
