@@ -88,6 +88,13 @@ const PROBES: Probes = {
       errors.length,
       Number(!defaults && !("allowAnonymous" in options)),
     );
+    const blank = await gateway({
+      defaults,
+      ...options,
+      authorize: () => ({ id: undefined, tenant: null }),
+      userId: (user) => JSON.stringify([user.tenant, user.id]),
+    })(new Request("http://localhost/openapi.json"));
+    assertEquals(blank.status, status);
     return status === 200;
   },
 
