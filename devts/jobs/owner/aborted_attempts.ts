@@ -2,7 +2,7 @@
  * The attempts whose jobs were cancelled or removed. Their handlers take time to stop, so they keep their slots and
  * keys until their workers report that. A failover restarts their timers.
  *
- * A handler that hangs loses its key and its share of `concurrency` after a few seconds. But it still takes a slot of
+ * A handler that hangs loses its key and its share of `concurrency` after a few seconds, or a lease. But it still takes a slot of
  * its worker, so it counts for `perGroup` while that worker reports it. Otherwise each cancellation would give its
  * tenant one more slot.
  */
@@ -78,7 +78,9 @@ export class AbortedAttempts {
     added: number,
     [worker, key, group = ""]: AbortedRow,
   ): void {
-    const end = this.#context.now() + GRACE;
+    const { now, rules: { awaitCancelled, lease } } = this.#context;
+    // While its result may still count, the next job of its key must not overtake it.
+    const end = now() + Math.max(GRACE, awaitCancelled ? lease : 0);
     this.#all.add({ id, added, worker, key, group, end });
     this.#groups.countRunning(group, 1);
     if (key === "") return;

@@ -1,7 +1,7 @@
 /** `awaitCancelled`: when the step of a job that is stopped learns of that. */
 import { assert, assertEquals } from "@std/assert";
 import { workflow } from "../../workflows/mod.ts";
-import type { jobsWith } from "../jobs.ts";
+import { jobsWith } from "../jobs.ts";
 import { DatabaseCluster, TINY } from "./_database_cluster.ts";
 import { testRule } from "./_faults.ts";
 
@@ -70,8 +70,8 @@ testRule(
   compensatesAt(60_000, 60_000, "remove"),
   {
     file: "queue.ts",
-    code: "this.#heldAnswers.has(replyTo)",
-    fault: "false",
+    code: "this.#heldAnswers.to(replyTo)",
+    fault: "undefined",
   },
 );
 testRule(
@@ -134,7 +134,7 @@ testRule(
 );
 testRule("also if the job is not kept", succeeds(0, "its handler"), {
   file: "queue.ts",
-  code: "this.#heldAnswers.succeed(held.replyTo, result, notes)",
+  code: "this.#heldAnswers.succeed(held, result, notes)",
   fault: "",
 });
 testRule(
@@ -146,3 +146,95 @@ testRule(
     fault: "if (false)",
   },
 );
+
+/** Cancels a run whose job takes a minute, and checks what arrives of that job and of a later one with its key. */
+function publishes(
+  removed: "run" | "job" | null,
+): (create: typeof jobsWith) => Promise<void> {
+  return async (create) => {
+    const scene = new DatabaseCluster({ jobsWith: create, sizes: TINY }, {});
+    const { clock } = scene;
+    const { feature: { queue, mails, orders } } = await scene.startWith(
+      false,
+      (scope) => {
+        const options = { awaitCancelled: true, lease: LEASE };
+        const queue = scope.use("pay", create<string, void>(options, TINY));
+        const mails = scope.use("mails", create<string, void>({}, TINY));
+        const orders = scope.use(
+          "orders",
+          workflow((step) => step.call("pay", queue, "first", { key: "a" })),
+        );
+        return { queue, mails, orders };
+      },
+    );
+    let id = "";
+    const got: string[] = [];
+    mails.work((name) => void got.push(name));
+    queue.work(async (name, job) => {
+      id ||= job.id;
+      if (name === "first") {
+        await new Promise<void>((resolve) => clock.after(60_000, resolve));
+      }
+      job.publish(mails, name);
+    }, { concurrency: 2 });
+    const run = await clock.settle(orders.start());
+    await clock.passUntil(() => id !== "");
+    await clock.settle(orders.cancel(run));
+    await clock.settle(queue.add("second", { key: "a" }));
+    await clock.pass(1_000);
+    if (removed === "run") await clock.settle(orders.remove(run));
+    if (removed === "job") await clock.settle(queue.remove(id));
+    await clock.pass(120_000);
+    assertEquals(got, removed ? ["second"] : ["first", "second"]);
+  };
+}
+
+testRule("it keeps its key until it has published", publishes(null), {
+  file: "aborted_attempts.ts",
+  code: "awaitCancelled ? lease : 0",
+  fault: "0",
+});
+testRule("it publishes nothing once its run is removed", publishes("run"), {
+  file: "queue.ts",
+  code: "if (request.isGone) this.#heldAnswers.disown(id);",
+  fault: "",
+});
+testRule("nor once it is removed itself", publishes("job"), {
+  file: "held_answers.ts",
+  code: 'this.add({ ...row, kind: "lost" })',
+  fault: "continue",
+});
+
+for (const verb of ["cancelled", "replaced"]) {
+  for (const pause of [0, 100_000]) {
+    Deno.test(`the log names a job that is ${verb} ${pause} ms after the crash of its worker`, async () => {
+      const scene = new DatabaseCluster({ jobsWith, sizes: TINY }, {});
+      const { clock } = scene;
+      const start = (isCallOnly: boolean) =>
+        scene.startWith(isCallOnly, (scope) => {
+          const options = { awaitCancelled: true };
+          return scope.use("pay", jobsWith<null, void>(options, TINY));
+        });
+      const { feature: queue } = await start(false);
+      const worker = await start(true);
+      let hasBegun = false;
+      worker.feature.work(() => new Promise(() => hasBegun = true));
+      await clock.settle(queue.add(null, { id: "a" }));
+      await clock.passUntil(() => hasBegun);
+      await clock.pass(100);
+      worker.crash();
+      await clock.pass(pause);
+      await clock.settle<unknown>(
+        verb === "cancelled"
+          ? queue.cancel("a")
+          : queue.add(null, { id: "a", replace: true }),
+      );
+      await clock.pass(100_000);
+      const warning = `"a" was ${verb}, but an attempt of it has not reported`;
+      assertEquals(
+        scene.log.lines.filter(({ text }) => text.includes(warning)).length,
+        1,
+      );
+    });
+  }
+}

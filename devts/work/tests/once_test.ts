@@ -763,6 +763,70 @@ const RULES: Readonly<Record<string, Rule>> = {
     faults: [["if (isStrict)", "if (false)", "jobs", "queue.ts"]],
   },
 
+  "an abort closes a connection that does not answer its commit": {
+    async check(shop) {
+      const queue = shop.node.use("sales", shop.parts.jobs<string>(PATIENT));
+      await using silent = await DatabaseAddress.of(shop.server);
+      const pool = shop.poolWith({ connectionString: silent.url, max: 1 });
+      // The commit waits for this lock.
+      await shop.sql(
+        `create function ${shop.name}() returns trigger language plpgsql as 'begin perform pg_advisory_xact_lock(7); return null; end';
+        create constraint trigger waits after insert on ${shop.name} initially deferred for each row execute function ${shop.name}()`,
+      );
+      let result: Promise<unknown> | undefined;
+      queue.work(async (item, { once }) => {
+        result = once(pool, (tx) => shop.sell(tx, item).then(() => item));
+        await result;
+      });
+      const other = await shop.pool.connect();
+      await other.query("select pg_advisory_lock(7)");
+      const id = await queue.add("a");
+      await eventually(() => shop.isBlocked());
+      silent.silence();
+      other.release(true);
+      await queue.cancel(id);
+      await eventually(() => pool.totalCount === 0);
+      assertEquals(await result, "a");
+    },
+  },
+
+  "a job that is cancelled after its once publishes only with awaitCancelled": {
+    async check(shop) {
+      const { jobs } = shop.parts;
+      const mails = shop.node.use("mails", jobs<string>(PATIENT));
+      const warned = (text: string): Promise<void> =>
+        eventually(() => shop.log.lines.some((one) => one.text.includes(text)));
+      for (const awaitCancelled of [false, true]) {
+        const queue = shop.node.use(
+          `sales-${awaitCancelled}`,
+          jobs<string>({ ...PATIENT, awaitCancelled }),
+        );
+        queue.work(async (item, { id, once, publish, signal }) => {
+          const aborted = shop.gate();
+          signal.addEventListener("abort", aborted.open);
+          await once(shop.pool, (tx) => shop.sell(tx, item));
+          await queue.cancel(id);
+          await aborted.passed;
+          publish(mails, item);
+        });
+        const id = await queue.add(`${awaitCancelled}`);
+        await warned(awaitCancelled ? "so it is done" : "dropped");
+        assertEquals((await queue.get(id))?.state === "done", awaitCancelled);
+      }
+      await eventually(async () => (await mails.counts()).waiting > 0);
+      assertEquals(
+        await Array.fromAsync(mails.list("waiting"), ({ data }) => data),
+        ["true"],
+      );
+    },
+    faults: [[
+      "if (!job) return this.#heldAnswers.succeed",
+      "return this.#heldAnswers.succeed",
+      "jobs",
+      "queue.ts",
+    ]],
+  },
+
   "a retry refuses to add an expired job again once its receipt may be gone": {
     async check(shop) {
       const queue = shop.node.use("sales", shop.parts.jobs<string>(PATIENT));
