@@ -13,7 +13,8 @@
  * ```
  *
  * Only an unhandled failure is retried in bulk, and a handled one raises no alert. If a parent fails and has a parent
- * itself, it passes on the verdict that it gets.
+ * itself, it passes on the verdict that it gets. A child run that a lasting cancel reaches too late stays unhandled, as it
+ * has not compensated. It keeps that cancel for its retry.
  */
 import { quoted } from "@devts/node/internal";
 import {

@@ -121,7 +121,7 @@ export interface Head extends Origin {
   readonly started: number;
   readonly ended?: number | undefined;
   readonly error?: RunError | undefined;
-  /** `true` from `cancel` until the open steps are rejected. */
+  /** `true` from `cancel` until the open steps are rejected. A failed run may keep it for its retry. */
   readonly isCancelling?: true | undefined;
   /** Time since which it is blocked. */
   readonly blocked?: number | undefined;
@@ -193,12 +193,13 @@ export interface ChildRow extends Child {
   readonly round?: string | undefined;
 }
 
-/** A child run whose step `retry` has reopened. */
-export interface EarlierRow extends ChildRow {
+/** A job or a child run whose step `retry` has reopened. */
+export interface EarlierRow {
+  readonly child: ChildRow;
+  /** The verdict on a run. It is `pending` until that is sent `handled`. */
+  readonly verdict: Verdict | "pending";
   /** Time until which it must stay, as its step may still start it again. It is above 0. */
   readonly keepUntil: number;
-  /** `true` if it was sent a cancel since. */
-  readonly isCancelled?: true;
 }
 
 /** A step that has begun, or is queued. */

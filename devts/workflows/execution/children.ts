@@ -34,6 +34,7 @@ type Run = Pick<
   | "outbox"
   | "hasChildren"
   | "cancelChild"
+  | "cancelEarlier"
   | "ruleSet"
 >;
 
@@ -157,7 +158,7 @@ export class Children {
     const noted = roundAfter(call.row) ?? store.get(RETRIED + call.key);
     const round = typeof noted === "string" ? noted : undefined;
     const earlier = round && store.get<Head>(HEAD)?.forbidsRestarts &&
-      store.get<EarlierRow>(EARLIER + call.key);
+      store.get<EarlierRow>(EARLIER + call.key)?.child;
     try {
       const { item, ...child } = to.child(
         `Cannot use the step "${call.name}": `,
@@ -167,7 +168,7 @@ export class Children {
         {
           round,
           line: line && uuidOf(`${line} ${call.key}`),
-          ...earlier && earlier.token === round &&
+          ...earlier && earlier.kind === "run" && earlier.token === round &&
             { continues: earlier.address },
         },
       );
@@ -218,9 +219,24 @@ export class Children {
 
   /** Cancels each child once: a second cancel would abort its compensation. */
   cancelAll(): void {
+    for (let left = this.#unstarted.size; left > 0; left--) {
+      const call = this.#unstarted.shift();
+      if (call && !this.#awaitEarlier(call)) this.#unstarted.push(call);
+    }
     for (const call of this.#cancellable) {
       if (!call.isShielded) this.cancel(call, "run");
     }
+  }
+
+  /** Cancels and awaits the child that a step had before a retry, as somebody may have retried it alone. Returns false if there is none. */
+  #awaitEarlier(call: ChildCall): boolean {
+    if (call.isShielded || call.row?.child) return false;
+    const child = this.#run.cancelEarlier(call.key);
+    if (!child) return false;
+    this.#journal.change(call, { child, isQueued: undefined });
+    this.add(call);
+    this.#run.hasChildren();
+    return true;
   }
 
   cancel(call: ChildCall, cancelledBy: "run" | "timeout"): void {

@@ -35,6 +35,8 @@ export interface ExecutedRun {
   hasChildren(): void;
   /** Sends a cancel to the child of a step. */
   cancelChild(key: string, child: ChildRow, by: "run" | "timeout"): void;
+  /** Cancels and returns the child that a step had before a retry; `null` without one. An answer follows. */
+  cancelEarlier(key: string): ChildRow | null;
   /** Is called with the row of a failed call after which the function has gone on. */
   handled(key: string): void;
   /** Resolves once all rows are committed, and to false unless this node still owns the run. */

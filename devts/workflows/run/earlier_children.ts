@@ -1,6 +1,6 @@
 /**
- * The children of the steps that a retry has reopened. The function may never ask for such a step again, as after a
- * patch or a cancel. Its child must then neither be retried in bulk, nor keep children that go on.
+ * The children of the steps that a retry has reopened, until these steps start them again. A cancel may come first, and
+ * the step then awaits its child as an open call. After a patch, the function may never ask for the step.
  */
 import { senderOf } from "@devts/node/objects/internal";
 import {
@@ -9,53 +9,71 @@ import {
   type EarlierRow,
   type StepRow,
 } from "../rows.ts";
-import { sendRequest } from "./child_requests.ts";
+import { sendCancel, sendRequest } from "./child_requests.ts";
 import type { StoredRun } from "./stored_run.ts";
-import { needsVerdict } from "./verdicts.ts";
 
-/** Notes the child of a step that a retry reopens. A job needs no row, as its next start undoes its verdict. */
+/** Notes the child of a step that a retry reopens. */
 export function noteEarlier(run: StoredRun, key: string, row: StepRow): void {
-  const { child, isRetriable } = row;
-  const isOwed = isRetriable === true && needsVerdict(row);
-  if (child?.kind === "job" && isOwed && isMounted(run, child)) {
+  if (!row.child || !row.isRetriable && !row.child.hasStopped) return;
+  const { kind, name, id, address, token, round, isShielded } = row.child;
+  if (kind === "method") return;
+  const child = {
+    kind,
+    name,
+    id,
+    address,
+    token,
+    round,
+    ...isShielded && { isShielded },
+  };
+  // The next start of a job undoes its verdict. A run would pass it on, so it gets none if its step starts it at once.
+  if (kind === "job" && row.isRetriable && isMounted(run, child)) {
     sendRequest(run, key, child, "handled");
   }
-  if (child?.kind !== "run" || !isRetriable && !child.hasStopped) return;
   const earlier: EarlierRow = {
-    ...child,
-    verdict: isOwed ? "pending" : "handled",
+    child,
+    verdict: row.child.cancelledBy === "run" ? "unhandled" : "pending",
     keepUntil: Math.max(1, run.keepsChildrenUntil),
   };
   run.store.set(EARLIER + key, earlier);
+  run.update({ hasFailedChild: true });
 }
 
-/** Gives a verdict to the child runs that have not started again. After a `cancel`, or at the `end`, it also cancels them. */
-export function settleEarlier(
-  run: StoredRun,
-  occasion: "halt" | "cancel" | "end",
-): void {
-  if (!run.head?.hasFailedChild) return;
-  for (const [name, child] of run.store.entries<EarlierRow>(EARLIER)) {
-    const key = name.slice(EARLIER.length);
-    const { address, verdict, keepUntil, isShielded } = child;
-    const isDue = occasion === "halt"
-      ? verdict === "pending"
-      : !child.isCancelled;
-    if (
-      !isDue || occasion === "cancel" && isShielded || !isMounted(run, child)
-    ) continue;
-    if (run.store.get<StepRow>(key)?.child?.address === address) continue;
-    // A cancelled child may have a failed compensation, so it decides on its own children.
-    const given = occasion === "cancel" ? "unhandled" : "handled";
-    if (verdict === "pending") {
-      sendRequest(run, key, child, given, { keepUntil });
-    }
-    if (occasion !== "halt") {
-      sendRequest(run, key, child, "cancel", { ifFailed: true });
-    }
-    const cancelled = occasion !== "halt" && { isCancelled: true };
-    run.store.set(name, { ...child, ...cancelled, verdict: given });
+/** Gives the child runs their verdict, and again if they must stay for longer. */
+export function handleEarlier(run: StoredRun): void {
+  for (const [key, row] of earlierOf(run)) {
+    const keepUntil = Math.max(row.keepUntil, run.keepsChildrenUntil);
+    const isDue = row.verdict === "pending" || keepUntil > row.keepUntil;
+    if (row.child.kind !== "run" || !isDue) continue;
+    const verdict = row.verdict === "pending" ? "handled" : row.verdict;
+    sendRequest(run, key, row.child, verdict, { keepUntil });
+    run.store.set(EARLIER + key, { ...row, verdict, keepUntil });
   }
+}
+
+/** Cancels the child of a step once, and returns it. Returns `null` if the step has none. */
+export function cancelEarlier(run: StoredRun, key: string): ChildRow | null {
+  const row = run.store.get<EarlierRow>(EARLIER + key);
+  if (!row || !isLeft(run, key, row) || row.child.isShielded) return null;
+  const child = { ...row.child, cancelledBy: "run" } as const;
+  if (!row.child.cancelledBy) sendCancel(run, key, child, "run");
+  // One that has ended answers no cancel.
+  sendRequest(run, key, child, "ask");
+  run.store.set(EARLIER + key, { ...row, child });
+  return child;
+}
+
+/** Returns the children that have not started again, by the rows of their steps. */
+export function earlierOf(run: StoredRun): (readonly [string, EarlierRow])[] {
+  if (!run.head?.hasFailedChild) return [];
+  return run.store.entries<EarlierRow>(EARLIER)
+    .map(([name, row]) => [name.slice(EARLIER.length), row] as const)
+    .filter(([key, row]) => isLeft(run, key, row));
+}
+
+function isLeft(run: StoredRun, key: string, { child }: EarlierRow): boolean {
+  return run.store.get<StepRow>(key)?.child?.address !== child.address &&
+    isMounted(run, child);
 }
 
 /** New code may have dropped the feature of a child. A request would then be stuck. */

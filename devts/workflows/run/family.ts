@@ -10,7 +10,7 @@ import {
 } from "../rows.ts";
 import { outcomeOf } from "./answers.ts";
 import { sendRequest } from "./child_requests.ts";
-import { settleEarlier } from "./earlier_children.ts";
+import { earlierOf } from "./earlier_children.ts";
 import type { StoredRun } from "./stored_run.ts";
 import { mayOrphan, needsVerdict } from "./verdicts.ts";
 
@@ -153,7 +153,10 @@ export class Family {
   cancelChildren(awaitsVerdict = false): void {
     const { askAt, hasFailedChild } = this.#run.head ?? {};
     if (askAt === undefined && !hasFailedChild) return;
-    settleEarlier(this.#run, "end");
+    for (const [key, { child }] of earlierOf(this.#run)) {
+      if (child.kind !== "run") continue;
+      sendRequest(this.#run, key, child, "cancel", { ifFailed: true });
+    }
     let orphans: { readonly mayLeaveOrphans?: true } = {};
     for (const [key, row] of this.#run.store.entries<StepRow>(STEP)) {
       if (mayOrphan(row)) orphans = { mayLeaveOrphans: true };

@@ -48,9 +48,7 @@ export class ParentLink {
     }
     // Under the lenient rules, a compensation need not be shielded.
     const isWithdrawn = ruleSet.cancelLasts && request.isWithdrawn;
-    if (isWithdrawn && head.state === "failed") {
-      this.#run.update({ isWithdrawn });
-    }
+    if (isWithdrawn && head.state === "failed") this.#withdraw(head, op);
     if (op === "handled" || op === "unhandled") {
       const { verdicts } = this.#child;
       verdicts.take(op, numberIn(request.keepUntil));
@@ -113,6 +111,18 @@ export class ParentLink {
       handling,
       ...nonce !== line && { line },
     });
+  }
+
+  /** Takes the lasting cancel of an ancestor after a failure. Unless that is handled, a bulk retry may follow, and must only compensate. */
+  #withdraw({ handling }: Head, op: LaterRequest["op"]): void {
+    const { verdicts } = this.#child;
+    const isHandled = op === "handled" ||
+      op !== "unhandled" && handling === "handled";
+    this.#run.update({
+      isWithdrawn: true,
+      ...!isHandled && { isCancelling: true },
+    });
+    if (op === "cancel") verdicts.judgeAll(verdicts.final);
   }
 
   #cancel(head: Head, { hasVerdict, ifFailed }: LaterRequest): void {

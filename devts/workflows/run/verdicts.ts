@@ -14,6 +14,7 @@ import {
   type StepRow,
 } from "../rows.ts";
 import { isWithdrawn, sendRequest } from "./child_requests.ts";
+import { handleEarlier } from "./earlier_children.ts";
 import type { StoredRun } from "./stored_run.ts";
 
 export class Verdicts {
@@ -55,6 +56,7 @@ export class Verdicts {
   judgeAll(verdict: Verdict | null, mayRetry = false): void {
     const { state, hasFailedChild } = this.#run.head ?? {};
     if (!hasFailedChild && state !== "failed") return;
+    handleEarlier(this.#run);
     for (const key of this.#run.store.names(STEP, {})) {
       this.judge(key, verdict, mayRetry);
     }
@@ -64,6 +66,11 @@ export class Verdicts {
   judge(key: string, given: Verdict | null, mayRetry = false): void {
     if (!given) return;
     const row = this.#run.store.get<StepRow>(key);
+    const kept = mayRetry && row?.isRetriable ? row.child : undefined;
+    // It keeps its verdict, but must stay for longer.
+    if (kept?.kind === "run" && kept.verdict === "handled") {
+      return this.#send(key, kept, "handled", { mayRetry });
+    }
     if (!row || !needsVerdict(row)) return;
     // A child run may have a failed compensation, so it decides on its own children.
     const isUseless = row.child.kind === "job" &&

@@ -39,7 +39,7 @@ testRule(
   },
   {
     file: "earlier_children.ts",
-    code: '"job" && isOwed',
+    code: '"job" && row.isRetriable',
     fault: '"job" && false',
   },
 );
@@ -83,15 +83,15 @@ testRule(
   forgets("cancel"),
   {
     file: "runner.ts",
-    code: 'settleEarlier(this.#run, "cancel");',
-    fault: "",
+    code: "of earlierOf(this.#run)",
+    fault: "of []",
   },
 );
 
 testRule("so does the end of the run", forgets("return"), {
   file: "family.ts",
-  code: 'settleEarlier(this.#run, "end");',
-  fault: "",
+  code: "of earlierOf(this.#run)",
+  fault: "of []",
 });
 
 testRule(
@@ -165,7 +165,7 @@ testRule(
     await lab.clock.advance(MINUTE);
     assertEquals(lab.seen, ["charge", "mail"]);
   },
-  { file: "runner.ts", code: 'settleEarlier(this.#run, "halt");', fault: "" },
+  { file: "runner.ts", code: "handleEarlier(this.#run);", fault: "" },
 );
 
 Deno.test("a retry sends nothing to a queue that a deploy has dropped", async () => {
@@ -181,3 +181,116 @@ Deno.test("a retry sends nothing to a queue that a deploy has dropped", async ()
   await lab.clock.advance(HOUR);
   assertEquals(await flow.get(id), null);
 });
+
+/** Deploys an order that awaits a sale, which awaits a parcel. Each level compensates a cancel, and the parcel fails while `isDown`. */
+async function shopOf(
+  lab: Lab,
+  isDown: () => boolean,
+): Promise<Workflow<void, unknown>> {
+  lab.ruleSet = SAFE;
+  const below: Record<string, string> = { order: "sale", sale: "parcel" };
+  const flow: Workflow<void, unknown> = await lab.deploy(
+    async (step): Promise<void> => {
+      const id = below[step.runId];
+      try {
+        if (id) return void await step.call("down", flow, undefined, { id });
+        await step.do("book", () => assert(!isDown()));
+        await step.sleep("pack", HOUR);
+        await step.do("ship", lab.effect("ship"));
+      } catch (error) {
+        if (error instanceof Error && error.name === "AbortError") {
+          await step.shielded.do("undo", lab.effect(`undo ${step.runId}`));
+        }
+        throw error;
+      }
+    },
+    { attempts: 1 },
+  );
+  await flow.start(undefined, { id: "order" });
+  await lab.clock.advance(MINUTE);
+  return flow;
+}
+
+testRule(
+  "a failed descendant keeps the cancel of its ancestor, so its retry only compensates",
+  async (lab) => {
+    let isDown = true;
+    const flow = await shopOf(lab, () => isDown);
+    isDown = false;
+    await flow.retry("order");
+    await flow.cancel("order");
+    for (const id of ["parcel", "sale"]) {
+      await lab.clock.advance(2 * HOUR);
+      assert(await flow.retry(id));
+    }
+    await lab.clock.advance(2 * HOUR);
+    assertEquals(lab.seen, ["undo order", "undo parcel", "undo sale"]);
+  },
+  { file: "parent_link.ts", code: "{ isCancelling: true }", fault: "{}" },
+);
+
+Deno.test("a cancel right after a retry awaits the child runs that were retried alone", async () => {
+  await using lab = new Lab();
+  let isDown = true;
+  const flow = await shopOf(lab, () => isDown);
+  isDown = false;
+  await flow.retry("sale");
+  await lab.clock.advance(MINUTE);
+  await flow.retry("order");
+  await flow.cancel("order");
+  await lab.clock.advance(2 * HOUR);
+  assertEquals(lab.seen, ["undo parcel", "undo sale", "undo order"]);
+});
+
+for (const fate of ["failed", "waiting", "unreached", "removed"]) {
+  Deno.test(`a cancel right after a retry lets no job charge: the job is ${fate}`, async () => {
+    await using lab = new Lab();
+    let isDown = true;
+    const flow = await lab.deploy(async (step): Promise<void> => {
+      if (fate === "unreached" && !isDown) await step.waitFor("checked");
+      await step.call("charge", queue, "charge");
+    });
+    const queue = queueOf(lab, () => isDown);
+    const id = await flow.start();
+    await lab.clock.advance(MINUTE);
+    isDown = false;
+    await queue.pause();
+    if (fate === "removed") await queue.removeAll("failed");
+    else if (fate !== "failed") assertEquals(await queue.retryAll(), 1);
+    await flow.retry(id);
+    await flow.cancel(id);
+    await lab.clock.advance(MINUTE);
+    await queue.resume();
+    await lab.clock.advance(MINUTE);
+    assertEquals([(await flow.get(id))?.state, await queue.retryAll()], [
+      "cancelled",
+      0,
+    ]);
+    assertEquals(lab.seen, []);
+  });
+}
+
+testRule(
+  "a retry that fails before it reaches a child run keeps all descendants for the next one",
+  async (lab) => {
+    lab.ruleSet = SAFE;
+    let code: "first" | "broken" | "mended" = "first";
+    const flow: Workflow<void, unknown> = await lab.deploy(
+      async (step): Promise<unknown> => {
+        if (code === "broken") throw new Error("bug");
+        const id = `${step.runId}.1`;
+        if (id.length < 6) return step.call("down", flow, undefined, { id });
+        await step.do("pay", lab.effect("pay"));
+        await step.do("book", () => assert(code === "mended"));
+      },
+      { attempts: 1, keepFailed: 3 * HOUR },
+    );
+    await flow.start(undefined, { id: "1" });
+    for (code of ["first", "broken", "broken", "mended"] as const) {
+      await flow.retry("1", { restart: false });
+      await lab.clock.advance(2 * HOUR);
+    }
+    assertEquals([(await flow.get("1"))?.state, lab.seen], ["done", ["pay"]]);
+  },
+  { file: "verdicts.ts", code: "handleEarlier(this.#run);", fault: "" },
+);

@@ -135,6 +135,28 @@ Deno.test("a cancel that crosses the failure of a child leaves no job for a bulk
   });
 });
 
+Deno.test("nor does a bulk retry of the child runs repeat their work", async () => {
+  await play(async (app, timeout) => {
+    const id = await app.resales.start();
+    await sleep(3 * (timeout - 70));
+    if (await app.resales.cancel(id)) return;
+    await app.resales.retry(id);
+    await app.resales.cancel(id);
+  }, async (app) => {
+    let retried = 0;
+    for await (const { id } of app.resales.list("cancelled")) {
+      const child = (await app.resales.get(id))?.steps[0]?.child?.id ?? "";
+      const { state, handling } = await app.sales.get(child) ?? {};
+      if (state !== "failed" || handling) continue;
+      await app.sales.retry(child);
+      await app.sales.result(child).catch(() => {});
+      assertEquals((await app.sales.get(child))?.state, "cancelled");
+      retried++;
+    }
+    assert(retried > 0);
+  });
+});
+
 Deno.test("the removal of the parent reaches the jobs at any depth", async () => {
   await play(async (app, timeout) => {
     const id = await app.orders.start(timeout);
