@@ -100,8 +100,8 @@ export const ALLOWED: readonly Allowed[] = [
   [
     "devts/postgres/libraries/sql.ts",
     "patch",
-    2,
-    "postgres.js 3 could leave the `begin` of `once` open, and report a rollback as a commit. So `once` sends `begin` itself, watches its connection, and sends `commit` unprepared.",
+    4,
+    "postgres.js 3 could leave the `begin` of `once` open, and report a rollback as a commit. So `once` reserves a connection, sends `begin` there once it is idle, watches it, and sends `commit` unprepared.",
   ],
   [
     "devts/postgres/libraries/drizzle.ts",
