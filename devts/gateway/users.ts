@@ -18,7 +18,7 @@ export function callerOf(
   { userId, allowAnonymous }: Definition,
   user: unknown,
 ): Caller {
-  if (!user && user !== 0 || !allowAnonymous && isBlank(user)) {
+  if (!user && user !== 0 || !allowAnonymous && isAnonymous(user)) {
     throw new Refusal(401, "Log in first");
   }
   const { id, sub } = propertiesOf(user);
@@ -44,16 +44,7 @@ function isAnonymous(user: unknown): boolean {
     Reflect.ownKeys(propertiesOf(user)).length === 0;
 }
 
-/** Returns true for `{}`, and for fields that were copied from an empty session. `userId` could make an id of those. */
-function isBlank(user: unknown): boolean {
-  const fields = propertiesOf(user);
-  return Object.getPrototypeOf(user) === Object.prototype &&
-    Reflect.ownKeys(fields).every((key) =>
-      (Reflect.get(fields, key) ?? null) === null
-    );
-}
-
-/** Returns the report of an anonymous user. An empty session looks the same, so it may be a mistake. */
+/** Returns the report of such a user. An empty session looks the same, so it may be a mistake. */
 export function anonymousError(): Error {
   return new SetupError(
     "`authorize` has returned {}, so the gateway serves the request as an anonymous user. Return null to refuse it, or pass `allowAnonymous: true` if everybody may call",
