@@ -6,7 +6,7 @@ import {
   warnOfLeak,
   warnOfOpen,
 } from "./foreign.ts";
-import { at, has, invoke, queryBy } from "./libraries/library.ts";
+import { at, invoke, queryBy } from "./libraries/library.ts";
 import { ENDS, isProxiedClient } from "./proxies.ts";
 import type { Session } from "./session.ts";
 
@@ -93,11 +93,9 @@ export class UserPool {
       if (signal.aborted) release(true);
       signal.throwIfAborted();
       const { rows } = await client.query(text, values);
-      // The clients of pg-native have no such events.
-      if (!has(connection, "on")) {
-        isForeign =
-          invoke(propertiesOf(client), "getTransactionStatus") === "T";
-      }
+      // pg-native has no such events, and its older versions hide the status.
+      const native = at(propertiesOf(client), "native");
+      isForeign ||= invoke(native, "getTransactionStatus") === "T";
       if (!isForeign || !sharing || sharing.allowOpenTransaction) {
         release(generation === this.#generation);
         if (isForeign && sharing && this.#size !== 1) warnOfOpen(sharing);

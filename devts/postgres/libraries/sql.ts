@@ -45,7 +45,8 @@ export const SQL: Library = {
       pool: at(query, "handler"),
       poolOf: (one) => one.executed ? null : at(one, "handler"),
       beforeUse(one): void {
-        reserveFirst(one);
+        // Before version 3.4, a connection cannot stay reserved outside of a transaction.
+        if (has(sql, "reserve")) reserveFirst(one);
         unprepareCommit(one);
       },
     };
