@@ -48,10 +48,10 @@ export class HeldAnswers {
     this.#release(row, { kind: "done", value: { bytes, notes } });
   }
 
-  /** Lets no result of a job count any more, as the job or its run was removed. */
+  /** Lets no result of a job count any more, as the job was retried, or it or its run was removed. */
   disown(id: string): void {
     for (const { end: _, ...row } of this.#all.values()) {
-      if (row.id === id) this.add({ ...row, kind: "lost" });
+      if (row.id === id) this.add({ ...row, counts: false });
     }
   }
 
@@ -88,7 +88,7 @@ export class HeldAnswers {
         next = Math.min(next, left);
         continue;
       }
-      if (row.kind === "cancelled") this.#context.warn(inDoubt(row.id));
+      if (row.counts) this.#context.warn(inDoubt(row.id));
       this.#release(row, { kind: row.kind });
     }
     return next;

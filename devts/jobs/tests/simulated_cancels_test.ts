@@ -123,14 +123,14 @@ function succeeds(
     assertEquals(await clock.settle(orders.result(run)), by);
     assertEquals((await clock.settle(mails.counts())).waiting, 1);
     const job = await clock.settle(queue.get(id));
-    assertEquals(job?.state, keep > 0 ? "done" : undefined);
+    assertEquals(job?.state, keep === LEASE ? "done" : undefined);
   };
 }
 
 testRule(
   "a cancelled job whose handler completes is done, and its step resolves",
   succeeds(LEASE, "its handler"),
-  { file: "queue.ts", code: 'held?.kind !== "cancelled"', fault: "true" },
+  { file: "queue.ts", code: "!held?.counts", fault: "true" },
 );
 testRule("also if the job is not kept", succeeds(0, "its handler"), {
   file: "queue.ts",
@@ -201,7 +201,7 @@ testRule("it publishes nothing once its run is removed", publishes("run"), {
 });
 testRule("nor once it is removed itself", publishes("job"), {
   file: "held_answers.ts",
-  code: 'this.add({ ...row, kind: "lost" })',
+  code: "this.add({ ...row, counts: false })",
   fault: "continue",
 });
 
@@ -238,3 +238,6 @@ for (const verb of ["cancelled", "replaced"]) {
     });
   }
 }
+
+Deno.test("a cancelled handler that outlasts the retry of its job publishes nothing", () =>
+  succeeds(5_000, "a retry")(jobsWith));

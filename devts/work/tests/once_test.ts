@@ -790,42 +790,57 @@ const RULES: Readonly<Record<string, Rule>> = {
     },
   },
 
-  "a job that is cancelled after its once publishes only with awaitCancelled": {
-    async check(shop) {
-      const { jobs } = shop.parts;
-      const mails = shop.node.use("mails", jobs<string>(PATIENT));
-      const warned = (text: string): Promise<void> =>
-        eventually(() => shop.log.lines.some((one) => one.text.includes(text)));
-      for (const awaitCancelled of [false, true]) {
-        const queue = shop.node.use(
-          `sales-${awaitCancelled}`,
-          jobs<string>({ ...PATIENT, awaitCancelled }),
+  "a job that is cancelled during its commit publishes only with awaitCancelled":
+    {
+      async check(shop) {
+        const { jobs } = shop.parts;
+        const mails = shop.node.use("mails", jobs<string>(PATIENT));
+        const warned = (text: string): Promise<void> =>
+          eventually(() =>
+            shop.log.lines.some((one) => one.text.includes(text))
+          );
+        for (const awaitCancelled of [false, true]) {
+          const queue = shop.node.use(
+            `sales-${awaitCancelled}`,
+            jobs<string>({ ...PATIENT, awaitCancelled }),
+          );
+          queue.work(async (item, { id, once, publish, signal }) => {
+            const aborted = shop.gate();
+            signal.addEventListener("abort", aborted.open);
+            const cancel = (): Promise<void> =>
+              queue.cancel(id).then(() => aborted.passed);
+            const pool = committing(shop.pool, async (commit) => {
+              await commit();
+              if (item === "during") await cancel();
+            });
+            await once(pool, (tx) => shop.sell(tx, item));
+            if (item === "after") await cancel();
+            publish(mails, `${item} ${awaitCancelled}`);
+            publish(queue, "next");
+          });
+          for (const item of ["during", "after"]) {
+            const id = await queue.add(item);
+            await warned(`"${id}" was cancelled after its once()`);
+            assertEquals(
+              (await queue.get(id))?.state === "done",
+              awaitCancelled && item === "during",
+            );
+          }
+        }
+        await eventually(async () => (await mails.counts()).waiting > 0);
+        assertEquals(
+          await Array.fromAsync(mails.list("waiting"), ({ data }) => data),
+          ["during true"],
         );
-        queue.work(async (item, { id, once, publish, signal }) => {
-          const aborted = shop.gate();
-          signal.addEventListener("abort", aborted.open);
-          await once(shop.pool, (tx) => shop.sell(tx, item));
-          await queue.cancel(id);
-          await aborted.passed;
-          publish(mails, item);
-        });
-        const id = await queue.add(`${awaitCancelled}`);
-        await warned(awaitCancelled ? "so it is done" : "dropped");
-        assertEquals((await queue.get(id))?.state === "done", awaitCancelled);
-      }
-      await eventually(async () => (await mails.counts()).waiting > 0);
-      assertEquals(
-        await Array.fromAsync(mails.list("waiting"), ({ data }) => data),
-        ["true"],
-      );
+        assertEquals(await shop.sold(), "after after during during");
+      },
+      faults: [[
+        "if (!job) return this.#heldAnswers.succeed",
+        "return this.#heldAnswers.succeed",
+        "jobs",
+        "queue.ts",
+      ]],
     },
-    faults: [[
-      "if (!job) return this.#heldAnswers.succeed",
-      "return this.#heldAnswers.succeed",
-      "jobs",
-      "queue.ts",
-    ]],
-  },
 
   "a retry refuses to add an expired job again once its receipt may be gone": {
     async check(shop) {
