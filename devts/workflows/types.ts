@@ -80,6 +80,13 @@ export interface WorkflowOptions extends StepOptions, ObjectsOptions {
    */
   readonly keepFailedChildren?: boolean;
   /**
+   * Concerns a cancel right after a `retry`, before the failed steps have started their children again. If `true`, those
+   * children are `"handled"`. If you have retried one individually, it is cancelled, and its step waits for it.
+   *
+   * @default {true if the node has `defaults: "1.0"`, otherwise false}
+   */
+  readonly awaitCancelled?: boolean;
+  /**
    * `true` to let `start` accept an input for which the function `labels` fails. The run then has the label `$error`.
    * Otherwise `start` rejects with a `RunLabelError`. Starts by `publish`, `step.call` or SQL are always accepted.
    *

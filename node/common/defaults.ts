@@ -30,7 +30,7 @@ export interface OptionDefaults {
   readonly partialFind: boolean;
   /** An option of queues, consumers and workflows. */
   readonly jitter: number;
-  /** An option of a queue. */
+  /** An option of queues and workflows. */
   readonly awaitCancelled: boolean;
   /** An option of a queue's `retryAll`. */
   readonly includeOrphans: boolean;

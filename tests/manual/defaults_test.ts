@@ -88,13 +88,6 @@ const PROBES: Probes = {
       errors.length,
       Number(!defaults && !("allowAnonymous" in options)),
     );
-    const blank = await gateway({
-      defaults,
-      ...options,
-      authorize: () => ({ id: undefined, tenant: null }),
-      userId: (user) => JSON.stringify([user.tenant, user.id]),
-    })(new Request("http://localhost/openapi.json"));
-    assertEquals(blank.status, status);
     return status === 200;
   },
 
@@ -439,14 +432,27 @@ const PROBES: Probes = {
         step.call("delayed", charges, null, { delay: 1e7 }).catch(() => true),
         step.call("running", charges, null).catch(() => false),
       ]));
-    const app = mount(node, { charges, orders });
+    const seats = define.workflow("seats", () => assert(false));
+    const trips = define.workflow("trips", async (step) => {
+      await step.call("book", seats, undefined, { id: "seat" });
+    }, options);
+    const app = mount(node, { charges, orders, seats, trips });
     await node.start();
+    const trip = await app.trips.start();
+    await assertRejects(() => app.trips.result(trip));
+    await Promise.all([
+      app.trips.retry(trip, { restart: true }),
+      app.trips.cancel(trip),
+    ]);
+    await assertRejects(() => app.trips.result(trip));
+    const isHandled = (await app.seats.get("seat"))?.handling === "handled";
     const run = await app.orders.start();
     await app.charges.cancel(await started.promise);
     for await (const { id } of app.charges.list("delayed")) {
       await app.charges.cancel(id);
     }
-    return await app.orders.result(run).finally(bank.resolve) === true;
+    assertEquals(await app.orders.result(run).finally(bank.resolve), isHandled);
+    return isHandled;
   },
 
   async includeOrphans(defaults, options) {

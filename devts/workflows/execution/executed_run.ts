@@ -35,7 +35,7 @@ export interface ExecutedRun {
   hasChildren(): void;
   /** Sends a cancel to the child of a step. */
   cancelChild(key: string, child: ChildRow, by: "run" | "timeout"): void;
-  /** Cancels and returns the child that a step had before a retry; `null` without one. An answer follows. */
+  /** Cancels the child that a step had before a retry. Returns it if an answer will follow. */
   cancelEarlier(key: string): ChildRow | null;
   /** Is called with the row of a failed call after which the function has gone on. */
   handled(key: string): void;

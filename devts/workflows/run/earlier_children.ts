@@ -1,6 +1,6 @@
 /**
- * The children of the steps that a retry has reopened, until these steps start them again. A cancel may come first, and
- * the step then awaits its child as an open call. After a patch, the function may never ask for the step.
+ * The children of the steps that a retry has reopened, until these steps start them again. A cancel may come first.
+ * With `awaitCancelled`, the step then awaits its child as an open call. After a patch, the function may never ask for the step.
  */
 import { senderOf } from "@devts/node/objects/internal";
 import {
@@ -41,25 +41,36 @@ export function noteEarlier(run: StoredRun, key: string, row: StepRow): void {
 
 /** Gives the child runs their verdict, and again if they must stay for longer. */
 export function handleEarlier(run: StoredRun): void {
+  const staysOpen = run.head?.isCancelling && !run.context.awaitsCancelled;
+  const given = staysOpen ? "unhandled" : "handled";
   for (const [key, row] of earlierOf(run)) {
     const keepUntil = Math.max(row.keepUntil, run.keepsChildrenUntil);
     const isDue = row.verdict === "pending" || keepUntil > row.keepUntil;
     if (row.child.kind !== "run" || !isDue) continue;
-    const verdict = row.verdict === "pending" ? "handled" : row.verdict;
+    const verdict = row.verdict === "pending" ? given : row.verdict;
     sendRequest(run, key, row.child, verdict, { keepUntil });
     run.store.set(EARLIER + key, { ...row, verdict, keepUntil });
   }
 }
 
-/** Cancels the child of a step once, and returns it. Returns `null` if the step has none. */
+/** Cancels the child of a step once. Returns it if an answer will follow. */
 export function cancelEarlier(run: StoredRun, key: string): ChildRow | null {
   const row = run.store.get<EarlierRow>(EARLIER + key);
   if (!row || !isLeft(run, key, row) || row.child.isShielded) return null;
+  const { awaitsCancelled } = run.context;
   const child = { ...row.child, cancelledBy: "run" } as const;
-  if (!row.child.cancelledBy) sendCancel(run, key, child, "run");
+  // Its compensation may fail, so it decides whether it is handled.
+  run.store.set(EARLIER + key, { ...row, child, verdict: "unhandled" });
+  if (!row.child.cancelledBy) {
+    if (awaitsCancelled) {
+      sendCancel(run, key, child, "run", row.verdict !== "unhandled");
+    } else if (child.kind === "run") {
+      sendRequest(run, key, child, "cancel", { ifFailed: true });
+    }
+  }
+  if (!awaitsCancelled) return null;
   // One that has ended answers no cancel.
   sendRequest(run, key, child, "ask");
-  run.store.set(EARLIER + key, { ...row, child });
   return child;
 }
 

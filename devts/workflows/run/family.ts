@@ -10,7 +10,7 @@ import {
 } from "../rows.ts";
 import { outcomeOf } from "./answers.ts";
 import { sendRequest } from "./child_requests.ts";
-import { earlierOf } from "./earlier_children.ts";
+import { cancelEarlier, earlierOf } from "./earlier_children.ts";
 import type { StoredRun } from "./stored_run.ts";
 import { mayOrphan, needsVerdict } from "./verdicts.ts";
 
@@ -21,6 +21,14 @@ const LINGER = 10;
 /** Shortest and longest pause after a child had no room, in ms. */
 const MIN_BUSY = 1_000;
 const MAX_BUSY = 30_000;
+
+/** The cancel that a failed run has got from its parent. With `isWithdrawn` or `ifFailed`, its shielded children go on. */
+interface Cancel {
+  /** The run will pass on the verdict of its parent. */
+  readonly awaitsVerdict?: boolean | undefined;
+  readonly isWithdrawn?: true | undefined;
+  readonly ifFailed?: true | undefined;
+}
 
 export class Family {
   readonly #run: StoredRun;
@@ -145,39 +153,50 @@ export class Family {
     return next;
   }
 
-  /**
-   * Cancels the children that are left, as the run has no use for them any more.
-   *
-   * @param awaitsVerdict The run has failed, and will pass on the verdict of its parent.
-   */
-  cancelChildren(awaitsVerdict = false): void {
-    const { askAt, hasFailedChild } = this.#run.head ?? {};
+  /** Cancels the children that are left, as the run has no use for them any more. */
+  cancelChildren({ awaitsVerdict, isWithdrawn, ifFailed }: Cancel = {}): void {
+    const run = this.#run;
+    const { askAt, hasFailedChild, state, handling } = run.head ?? {};
     if (askAt === undefined && !hasFailedChild) return;
-    for (const [key, { child }] of earlierOf(this.#run)) {
-      if (child.kind !== "run") continue;
-      sendRequest(this.#run, key, child, "cancel", { ifFailed: true });
+    const isHandled = state === "done" || state === "cancelled" ||
+      state === "failed" && handling === "handled";
+    const sparesShielded = isWithdrawn || ifFailed;
+    // Somebody may have retried a failed child alone.
+    const stopsRetried = isWithdrawn && !ifFailed &&
+      run.context.awaitsCancelled;
+    for (const [key, { child }] of earlierOf(run)) {
+      if (stopsRetried) cancelEarlier(run, key);
+      else if (child.kind === "run" && !(sparesShielded && child.isShielded)) {
+        sendRequest(run, key, child, "cancel", { ifFailed: true });
+      }
     }
     let orphans: { readonly mayLeaveOrphans?: true } = {};
-    for (const [key, row] of this.#run.store.entries<StepRow>(STEP)) {
+    let hasSpared = false;
+    for (const [key, row] of run.store.entries<StepRow>(STEP)) {
       if (mayOrphan(row)) orphans = { mayLeaveOrphans: true };
       const { child } = row;
-      if (!child || child.kind === "method") continue;
-      if (isAwaited(row)) {
+      if (!child || child.kind === "method" || row.value) continue;
+      if (sparesShielded && child.isShielded) {
+        hasSpared = true;
+        continue;
+      }
+      const isOpen: boolean = isAwaited(row);
+      if (isOpen) {
         if (child.cancelledBy) continue;
-        this.#run.store.set(key, {
-          ...row,
-          child: { ...child, cancelledBy: "run" },
-        });
-      } else if (child.kind === "job" || row.value) continue;
-      const hasVerdict = child.kind === "job" ||
-        awaitsVerdict && needsVerdict(row);
+        run.store.set(key, { ...row, child: { ...child, cancelledBy: "run" } });
+      } else if (child.kind === "job" && !(stopsRetried && row.isRetriable)) {
+        continue;
+      }
       // A run that has failed passes it on to its own children.
-      sendRequest(this.#run, key, child, "cancel", { hasVerdict });
+      sendRequest(run, key, child, "cancel", {
+        hasVerdict: child.kind === "job" || awaitsVerdict && needsVerdict(row),
+        isHandled: isHandled && isOpen,
+        ifFailed: ifFailed && !isOpen,
+      });
     }
-    this.#run.object.linger = 0;
-    this.#run.update({
-      askAt: undefined,
-      hasFailedChild: undefined,
+    run.object.linger = 0;
+    run.update({
+      ...!hasSpared && { askAt: undefined, hasFailedChild: undefined },
       ...orphans,
     });
   }

@@ -90,7 +90,7 @@ testRule(
 
 testRule("so does the end of the run", forgets("return"), {
   file: "family.ts",
-  code: "of earlierOf(this.#run)",
+  code: "of earlierOf(run)",
   fault: "of []",
 });
 
@@ -165,7 +165,7 @@ testRule(
     await lab.clock.advance(MINUTE);
     assertEquals(lab.seen, ["charge", "mail"]);
   },
-  { file: "runner.ts", code: "handleEarlier(this.#run);", fault: "" },
+  { file: "runner.ts", code: "!this.#hasHandledEarlier", fault: "false" },
 );
 
 Deno.test("a retry sends nothing to a queue that a deploy has dropped", async () => {
@@ -186,6 +186,7 @@ Deno.test("a retry sends nothing to a queue that a deploy has dropped", async ()
 async function shopOf(
   lab: Lab,
   isDown: () => boolean,
+  awaitCancelled = true,
 ): Promise<Workflow<void, unknown>> {
   lab.ruleSet = SAFE;
   const below: Record<string, string> = { order: "sale", sale: "parcel" };
@@ -204,42 +205,108 @@ async function shopOf(
         throw error;
       }
     },
-    { attempts: 1 },
+    { attempts: 1, awaitCancelled },
   );
   await flow.start(undefined, { id: "order" });
   await lab.clock.advance(MINUTE);
   return flow;
 }
 
-testRule(
-  "a failed descendant keeps the cancel of its ancestor, so its retry only compensates",
-  async (lab) => {
-    let isDown = true;
-    const flow = await shopOf(lab, () => isDown);
-    isDown = false;
+/** Cancels an order right after its retry, and checks the `handling` of its failed descendants. */
+function handles(awaitCancelled: boolean): (lab: Lab) => Promise<void> {
+  return async (lab) => {
+    const flow = await shopOf(lab, () => true, awaitCancelled);
     await flow.retry("order");
     await flow.cancel("order");
-    for (const id of ["parcel", "sale"]) {
-      await lab.clock.advance(2 * HOUR);
-      assert(await flow.retry(id));
+    await lab.clock.advance(HOUR);
+    await flow.remove("order");
+    await lab.clock.advance(HOUR);
+    for (const id of ["sale", "parcel"]) {
+      const { state, handling } = await flow.get(id) ?? {};
+      assertEquals([state, handling === "handled"], ["failed", awaitCancelled]);
     }
-    await lab.clock.advance(2 * HOUR);
-    assertEquals(lab.seen, ["undo order", "undo parcel", "undo sale"]);
-  },
-  { file: "parent_link.ts", code: "{ isCancelling: true }", fault: "{}" },
+  };
+}
+
+testRule(
+  "with awaitCancelled, a cancel right after a retry handles the failed descendants",
+  handles(true),
+  { file: "verdicts.ts", code: 'before === "handled" ?', fault: "false ?" },
 );
 
-Deno.test("a cancel right after a retry awaits the child runs that were retried alone", async () => {
+testRule("without it, they stay dead letters", handles(false), {
+  file: "earlier_children.ts",
+  code: "if (awaitsCancelled)",
+  fault: "if (true)",
+});
+
+for (const awaitCancelled of [true, false]) {
+  Deno.test(`a cancel right after a retry stops the child runs that were retried alone: ${awaitCancelled}`, async () => {
+    await using lab = new Lab();
+    let isDown = true;
+    const flow = await shopOf(lab, () => isDown, awaitCancelled);
+    isDown = false;
+    await flow.retry("sale");
+    await lab.clock.advance(MINUTE);
+    await flow.retry("order");
+    await flow.cancel("order");
+    await lab.clock.advance(2 * HOUR);
+    assertEquals(
+      lab.seen,
+      awaitCancelled
+        ? ["undo parcel", "undo sale", "undo order"]
+        : ["undo order", "ship"],
+    );
+  });
+
+  Deno.test(`it lets the shielded job of a failed child go on, and stops one that was retried alone: ${awaitCancelled}`, async () => {
+    await using lab = new Lab();
+    lab.ruleSet = SAFE;
+    let isDown = true;
+    const flow: Workflow<void, unknown> = await lab.deploy(
+      (step): Promise<unknown> =>
+        step.runId === "child"
+          ? Promise.all([
+            step.shielded.call("refund", queue, "refund", { delay: HOUR }),
+            step.call("charge", queue, "charge"),
+          ])
+          : step.call("sell", flow, undefined, { id: "child" }),
+      { awaitCancelled },
+    );
+    const queue = queueOf(lab, () => isDown);
+    const id = await flow.start();
+    await lab.clock.advance(MINUTE);
+    isDown = false;
+    await queue.pause();
+    assertEquals(await queue.retryAll(), 1);
+    await flow.retry(id);
+    await flow.cancel(id);
+    await lab.clock.advance(MINUTE);
+    await queue.resume();
+    await lab.clock.advance(2 * HOUR);
+    assertEquals(lab.seen, awaitCancelled ? ["refund"] : ["charge", "refund"]);
+  });
+}
+
+Deno.test("a child run whose compensation fails is not handled, also after a retry of its parent", async () => {
   await using lab = new Lab();
-  let isDown = true;
-  const flow = await shopOf(lab, () => isDown);
-  isDown = false;
-  await flow.retry("sale");
-  await lab.clock.advance(MINUTE);
-  await flow.retry("order");
-  await flow.cancel("order");
-  await lab.clock.advance(2 * HOUR);
-  assertEquals(lab.seen, ["undo parcel", "undo sale", "undo order"]);
+  const flow: Workflow<void, unknown> = await lab.deploy(
+    (step): Promise<unknown> =>
+      (step.runId === "child"
+        ? step.waitFor("paid")
+        : step.call("sell", flow, undefined, { id: "child" }))
+        .catch(() => step.do("undo", () => assert(false))),
+    { attempts: 1, awaitCancelled: true },
+  );
+  const id = await flow.start();
+  for (const isRetried of [false, true]) {
+    await lab.clock.advance(MINUTE);
+    if (isRetried) assert(await flow.retry(id));
+    assert(await flow.cancel(id));
+    await lab.clock.advance(MINUTE);
+    const { state, handling } = await flow.get("child") ?? {};
+    assertEquals([state, handling], ["failed", undefined]);
+  }
 });
 
 for (const fate of ["failed", "waiting", "unreached", "removed"]) {
@@ -249,7 +316,7 @@ for (const fate of ["failed", "waiting", "unreached", "removed"]) {
     const flow = await lab.deploy(async (step): Promise<void> => {
       if (fate === "unreached" && !isDown) await step.waitFor("checked");
       await step.call("charge", queue, "charge");
-    });
+    }, { awaitCancelled: true });
     const queue = queueOf(lab, () => isDown);
     const id = await flow.start();
     await lab.clock.advance(MINUTE);
