@@ -1,6 +1,6 @@
 /**
- * Implements `awaitCancelled`. The handler of a cancelled job may still do the work, and a step that learns of the
- * cancellation may compensate at once. So the answer waits until the worker reports that the handler has stopped.
+ * Implements `awaitCancelled`. A step that learns of the cancellation of its job may compensate at once, while the
+ * handler still does the work. So the answer waits until the worker reports that the handler has stopped.
  */
 import type { KeyStore, ReplyTo } from "@devts/node/objects/internal";
 import type { ChildAnswer } from "../../work/children.ts";
@@ -12,28 +12,27 @@ export class HeldAnswers {
   readonly #store: KeyStore;
   readonly #send: (replyTo: ReplyTo, answer: ChildAnswer) => void;
   readonly #context: TableContext;
-  /** By the names of their rows. `end` is the monotonic time at which one is sent anyway, in ms. */
+  /** By the tokens of their steps. `end` is the monotonic time at which one is sent anyway, in ms. */
   readonly #all = new Map<string, AnswerRow & { readonly end: number }>();
 
-  /** Continues with the stored answers that have these names. */
+  /** Continues with the stored answers that have these tokens. */
   constructor(
     store: KeyStore,
-    names: readonly string[],
+    tokens: readonly string[],
     send: (replyTo: ReplyTo, answer: ChildAnswer) => void,
     context: TableContext,
   ) {
     this.#store = store;
     this.#send = send;
     this.#context = context;
-    for (const name of names) {
-      const row = store.get<AnswerRow>(ANSWER + name);
+    for (const token of tokens) {
+      const row = store.get<AnswerRow>(ANSWER + token);
       if (row) this.#hold(row);
     }
   }
 
-  /** Returns the answer that waits for a step. */
-  to([, , token]: ReplyTo): AnswerRow | undefined {
-    return this.#all.get(token);
+  has([, , token]: ReplyTo): boolean {
+    return this.#all.has(token);
   }
 
   /** Returns the answer that waits for an attempt. */
@@ -44,64 +43,38 @@ export class HeldAnswers {
   }
 
   /** Sends a result instead, as the job has succeeded after all. */
-  succeed(row: AnswerRow, bytes: Uint8Array, notes?: Uint8Array): void {
-    this.#release(row, { kind: "done", value: { bytes, notes } });
+  succeed(replyTo: ReplyTo, bytes: Uint8Array, notes?: Uint8Array): void {
+    this.#release(replyTo, { kind: "done", value: { bytes, notes } });
   }
 
-  /** Lets no result of a job count any more, as the job was retried, or it or its run was removed. */
-  disown(id: string): void {
-    for (const { end: _, ...row } of this.#all.values()) {
-      if (row.id === id) this.add({ ...row, counts: false });
-    }
-  }
-
-  #release(row: AnswerRow, answer: ChildAnswer): void {
-    this.#all.delete(nameOf(row));
-    this.#store.delete(ANSWER + nameOf(row));
-    if (row.replyTo) this.#send(row.replyTo, answer);
+  #release(replyTo: ReplyTo, answer: ChildAnswer): void {
+    this.#all.delete(replyTo[2]);
+    this.#store.delete(ANSWER + replyTo[2]);
+    this.#send(replyTo, answer);
   }
 
   add(row: AnswerRow): void {
-    this.#store.set(ANSWER + nameOf(row), row);
+    this.#store.set(ANSWER + row.replyTo[2], row);
     this.#hold(row);
   }
 
   #hold(row: AnswerRow): void {
     const { now, wallClock, rules } = this.#context;
     const end = now() + rules.lease - Math.max(0, wallClock() - row.since);
-    this.#all.set(nameOf(row), { ...row, end });
+    this.#all.set(row.replyTo[2], { ...row, end });
   }
 
-  /** Sends those whose workers report that their handlers have stopped. */
-  report(hasStopped: (row: AnswerRow) => boolean): void {
-    for (const row of this.#all.values()) {
-      if (hasStopped(row)) this.#release(row, { kind: row.kind });
-    }
-  }
-
-  /** Sends those whose workers are lost, or whose time is over. Returns the time until the next one is, in ms. */
-  giveUp(isLost?: (worker: string) => boolean): number {
+  /** Sends those whose handlers have stopped, or whose time is over. Returns the time until the next one is, in ms. */
+  release(hasStopped?: (row: AnswerRow) => boolean): number {
     let next = Infinity;
     for (const row of this.#all.values()) {
       const left = row.end - this.#context.now();
-      if (left > 0 && !isLost?.(row.worker)) {
+      if (left > 0 && !hasStopped?.(row)) {
         next = Math.min(next, left);
         continue;
       }
-      if (row.counts) this.#context.warn(inDoubt(row.id));
-      this.#release(row, { kind: row.kind });
+      this.#release(row.replyTo, { kind: row.kind });
     }
     return next;
   }
-}
-
-/** Returns the warning for a job that will not repeat an attempt whose end is unknown. */
-export function inDoubt(id: string, verb = "cancelled"): string {
-  return `the job ${
-    JSON.stringify(id)
-  } was ${verb}, but an attempt of it has not reported its end: check whether that has done part of its work`;
-}
-
-function nameOf({ replyTo, added, id }: AnswerRow): string {
-  return replyTo?.[2] ?? `${added}/${id}`;
 }

@@ -45,8 +45,7 @@ export const SQL: Library = {
       pool: at(query, "handler"),
       poolOf: (one) => one.executed ? null : at(one, "handler"),
       beforeUse(one): void {
-        // Before version 3.4, a connection cannot stay reserved outside of a transaction.
-        if (has(sql, "reserve")) reserveFirst(one);
+        reserveFirst(one, has(sql, "reserve"));
         unprepareCommit(one);
       },
     };
@@ -67,7 +66,7 @@ export const SQL: Library = {
  * goes first, until one gets that call. `sql.reserve()` is no alternative: it can wait forever, and reports no lost
  * connection.
  */
-function reserveFirst(begin: Properties): void {
+function reserveFirst(begin: Properties, canWait: boolean): void {
   const options = at(begin, "options");
   const { constructor, handler } = begin;
   if (!has(options, "onexecute")) return;
@@ -84,9 +83,12 @@ function reserveFirst(begin: Properties): void {
         onexecute,
       }];
       await invoke(Reflect.construct(constructor, args), "forEach", () => {
+        if (!connection) return;
+        // Before version 3.4, a connection cannot stay reserved outside of a transaction.
+        if (!canWait) return start();
         // The library may still repeat an earlier query there. It calls `reserved` when all of them have ended.
         const reserved = Object.assign(start, { release: true });
-        if (connection) Object.assign(connection, { reserved });
+        Object.assign(connection, { reserved });
       });
     }
     function start(): void {
