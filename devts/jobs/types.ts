@@ -87,8 +87,8 @@ export interface JobsOptions extends ObjectsOptions {
   readonly jitter?: number;
   /**
    * If `true`, a step learns that its running job was cancelled or removed only once the handler has stopped, or after
-   * `lease`. Its compensation then comes after the work. If the handler completes in that time, a cancelled job is done,
-   * provided that a step awaits it or its `once` has committed.
+   * `lease`. Its compensation then comes after the work. If the handler completes in that time, the step resolves.
+   * Also without a step, the job keeps its key for that time.
    *
    * @default {true if the node has `defaults: "1.0"`, otherwise false}
    */
@@ -518,7 +518,7 @@ export interface Jobs<T, R, S = R, I = T> {
    * Cancels a job, even one that runs. Returns false if it has finished.
    *
    * The signal of a running handler aborts, and the handler keeps its slot and its key for up to 5 s. With
-   * `awaitCancelled`, it keeps them for up to `lease`, and may still complete the job.
+   * `awaitCancelled`, it keeps them for up to `lease`, and may still complete a job that a step awaits.
    *
    * @example
    * ```ts ignore

@@ -47,6 +47,13 @@ export class HeldAnswers {
     this.#release(replyTo, { kind: "done", value: { bytes, notes } });
   }
 
+  /** Lets no result of a job count any more, as the job was retried, or it or its run was removed. */
+  disown(id: string): void {
+    for (const { end: _, ...row } of this.#all.values()) {
+      if (row.id === id) this.add({ ...row, counts: false });
+    }
+  }
+
   #release(replyTo: ReplyTo, answer: ChildAnswer): void {
     this.#all.delete(replyTo[2]);
     this.#store.delete(ANSWER + replyTo[2]);

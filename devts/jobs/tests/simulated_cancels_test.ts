@@ -70,8 +70,8 @@ testRule(
   compensatesAt(60_000, 60_000, "remove"),
   {
     file: "queue.ts",
-    code: "this.#heldAnswers.to(replyTo)",
-    fault: "undefined",
+    code: "this.#heldAnswers.has(replyTo)",
+    fault: "false",
   },
 );
 testRule(
@@ -134,7 +134,7 @@ testRule(
 );
 testRule("also if the job is not kept", succeeds(0, "its handler"), {
   file: "queue.ts",
-  code: "this.#heldAnswers.succeed(held, result, notes)",
+  code: "this.#heldAnswers.succeed(held.replyTo, result, notes)",
   fault: "",
 });
 testRule(
@@ -230,9 +230,9 @@ for (const verb of ["cancelled", "replaced"]) {
           : queue.add(null, { id: "a", replace: true }),
       );
       await clock.pass(100_000);
-      const warning = `"a" was ${verb}, but an attempt of it has not reported`;
+      const warning = RegExp(`"a" was ${verb}.* has not reported its end`);
       assertEquals(
-        scene.log.lines.filter(({ text }) => text.includes(warning)).length,
+        scene.log.lines.filter(({ text }) => warning.test(text)).length,
         1,
       );
     });

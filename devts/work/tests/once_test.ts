@@ -790,56 +790,37 @@ const RULES: Readonly<Record<string, Rule>> = {
     },
   },
 
-  "a job that is cancelled during its commit publishes only with awaitCancelled":
+  "the log names a job that is stopped after its commit, and it publishes nothing":
     {
       async check(shop) {
-        const { jobs } = shop.parts;
-        const mails = shop.node.use("mails", jobs<string>(PATIENT));
-        const warned = (text: string): Promise<void> =>
-          eventually(() =>
-            shop.log.lines.some((one) => one.text.includes(text))
-          );
-        for (const awaitCancelled of [false, true]) {
-          const queue = shop.node.use(
-            `sales-${awaitCancelled}`,
-            jobs<string>({ ...PATIENT, awaitCancelled }),
-          );
-          queue.work(async (item, { id, once, publish, signal }) => {
-            const aborted = shop.gate();
-            signal.addEventListener("abort", aborted.open);
-            const cancel = (): Promise<void> =>
-              queue.cancel(id).then(() => aborted.passed);
-            const pool = committing(shop.pool, async (commit) => {
-              await commit();
-              if (item === "during") await cancel();
+        const options = { ...PATIENT, awaitCancelled: true };
+        const mails = shop.node.use("mails", shop.parts.jobs<string>(options));
+        const queue = shop.node.use("sales", shop.parts.jobs<string>(options));
+        queue.work(async (fate, job) => {
+          if (fate === "successor") return;
+          await job.once(shop.pool, (tx) => shop.sell(tx, fate));
+          await (fate === "removed"
+            ? queue.remove(job.id)
+            : queue.cancel(job.id));
+          if (fate === "aborted") await eventually(() => job.signal.aborted);
+          if (fate === "replaced") {
+            await queue.add("successor", {
+              id: job.id,
+              replace: true,
+              delay: 1e7,
             });
-            await once(pool, (tx) => shop.sell(tx, item));
-            if (item === "after") await cancel();
-            publish(mails, `${item} ${awaitCancelled}`);
-            publish(queue, "next");
-          });
-          for (const item of ["during", "after"]) {
-            const id = await queue.add(item);
-            await warned(`"${id}" was cancelled after its once()`);
-            assertEquals(
-              (await queue.get(id))?.state === "done",
-              awaitCancelled && item === "during",
-            );
           }
+          job.publish(mails, fate);
+        });
+        for (const fate of ["aborted", "cancelled", "removed", "replaced"]) {
+          const warning = `"${await queue.add(fate)}" was cancelled or removed`;
+          await eventually(() =>
+            shop.log.lines.some(({ text }) => text.includes(warning))
+          );
         }
-        await eventually(async () => (await mails.counts()).waiting > 0);
-        assertEquals(
-          await Array.fromAsync(mails.list("waiting"), ({ data }) => data),
-          ["during true"],
-        );
-        assertEquals(await shop.sold(), "after after during during");
+        assertEquals(await shop.sold(), "aborted cancelled removed replaced");
+        assertEquals((await mails.counts()).waiting, 0);
       },
-      faults: [[
-        "if (!job) return this.#heldAnswers.succeed",
-        "return this.#heldAnswers.succeed",
-        "jobs",
-        "queue.ts",
-      ]],
     },
 
   "a retry refuses to add an expired job again once its receipt may be gone": {
