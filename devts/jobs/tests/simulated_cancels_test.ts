@@ -176,6 +176,7 @@ function publishes(
         await new Promise<void>((resolve) => clock.after(60_000, resolve));
       }
       job.publish(mails, name);
+      if (name === "first") job.publish(queue, "third", { delay: 1e7 });
     }, { concurrency: 2 });
     const run = await clock.settle(orders.start());
     await clock.passUntil(() => id !== "");
@@ -186,6 +187,10 @@ function publishes(
     if (removed === "job") await clock.settle(queue.remove(id));
     await clock.pass(120_000);
     assertEquals(got, removed ? ["second"] : ["first", "second"]);
+    assertEquals(
+      scene.log.lines.some(({ text }) => text.includes("despite its cancel")),
+      !removed,
+    );
   };
 }
 
