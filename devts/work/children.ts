@@ -13,8 +13,8 @@
  * ```
  *
  * Only an unhandled failure is retried in bulk, and a handled one raises no alert. If a parent fails and has a parent
- * itself, it passes on the verdict that it gets. A child run that fails after it was cancelled stays unhandled, as its
- * compensation may have failed.
+ * itself, it passes on the verdict that it gets. A child run that a lasting cancel reaches too late stays unhandled, as
+ * it has not compensated. With `awaitCancelled`, it keeps that cancel for its retry.
  */
 import { quoted } from "@devts/node/internal";
 import {
@@ -69,8 +69,6 @@ export type ChildRequest<Start> =
       readonly isWithdrawn?: true;
       /** With `cancel`, `true` if a verdict will follow in case the child has just failed. A parent on 0.7.0 sends none. */
       readonly hasVerdict?: true;
-      /** With a first `cancel`, `true` if the parent has handled a failure that has come before it. A child on 0.7.0 ignores it. */
-      readonly isHandled?: true;
       /** With `cancel`, `true` if a run that somebody has retried alone goes on. A child on 0.7.0 ignores it. */
       readonly ifFailed?: true;
     }

@@ -121,7 +121,7 @@ export interface Head extends Origin {
   readonly started: number;
   readonly ended?: number | undefined;
   readonly error?: RunError | undefined;
-  /** `true` from `cancel` until the open steps are rejected. */
+  /** `true` from `cancel` until the open steps are rejected. A failed run may keep it for its retry. */
   readonly isCancelling?: true | undefined;
   /** Time since which it is blocked. */
   readonly blocked?: number | undefined;

@@ -80,8 +80,8 @@ export interface WorkflowOptions extends StepOptions, ObjectsOptions {
    */
   readonly keepFailedChildren?: boolean;
   /**
-   * Concerns a cancel right after a `retry`, before the failed steps have started their children again. If `true`, those
-   * children are `"handled"`. If you have retried one individually, it is cancelled, and its step waits for it.
+   * If `true`, a cancel right after a `retry` also cancels and awaits the children that you have retried individually.
+   * And a failed child run of `define.workflow` keeps the cancel of its parent, so that its retry only compensates.
    *
    * @default {true if the node has `defaults: "1.0"`, otherwise false}
    */

@@ -432,7 +432,11 @@ const PROBES: Probes = {
         step.call("delayed", charges, null, { delay: 1e7 }).catch(() => true),
         step.call("running", charges, null).catch(() => false),
       ]));
-    const seats = define.workflow("seats", () => assert(false));
+    const seats = define.workflow(
+      "seats",
+      (step) => step.do("hold", { attempts: 1 }, () => assert(false)),
+      options,
+    );
     const trips = define.workflow("trips", async (step) => {
       await step.call("book", seats, undefined, { id: "seat" });
     }, options);
@@ -445,14 +449,16 @@ const PROBES: Probes = {
       app.trips.cancel(trip),
     ]);
     await assertRejects(() => app.trips.result(trip));
-    const isHandled = (await app.seats.get("seat"))?.handling === "handled";
+    await app.seats.retry("seat");
+    await assertRejects(() => app.seats.result("seat"));
+    const isKept = (await app.seats.get("seat"))?.state === "cancelled";
     const run = await app.orders.start();
     await app.charges.cancel(await started.promise);
     for await (const { id } of app.charges.list("delayed")) {
       await app.charges.cancel(id);
     }
-    assertEquals(await app.orders.result(run).finally(bank.resolve), isHandled);
-    return isHandled;
+    assertEquals(await app.orders.result(run).finally(bank.resolve), isKept);
+    return isKept;
   },
 
   async includeOrphans(defaults, options) {

@@ -21,7 +21,6 @@ export function sendRequest(
     isGone = false,
     isUseless = isWithdrawn(run, child),
     hasVerdict = false,
-    isHandled = false,
     ifFailed = false,
   } = {},
 ): void {
@@ -37,7 +36,6 @@ export function sendRequest(
     ...isGone && { isGone },
     ...isUseless && { isWithdrawn: true },
     ...hasVerdict && { hasVerdict },
-    ...isHandled && { isHandled },
     ...ifFailed && { ifFailed },
     id: uuidOf(`${head.nonce} ${key}`),
     replyTo,
@@ -52,12 +50,11 @@ export function sendCancel(
   key: string,
   child: ChildRow,
   cancelledBy: "run" | "timeout",
-  isHandled: boolean = cancelledBy === "run",
 ): void {
   const hasVerdict = child.kind === "job" || cancelledBy === "timeout";
   // The flag of the head does not suffice: `retry` clears it, but keeps a pending cancel.
   const isUseless = cancelledBy === "run" && run.ruleSet.cancelLasts;
-  sendRequest(run, key, child, "cancel", { hasVerdict, isHandled, isUseless });
+  sendRequest(run, key, child, "cancel", { hasVerdict, isUseless });
   // There is no child that would answer the cancel.
   if (child.retryAt !== undefined) {
     sendRequest(run, key, child, "ask", { isUseless: false });

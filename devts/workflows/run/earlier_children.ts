@@ -41,8 +41,7 @@ export function noteEarlier(run: StoredRun, key: string, row: StepRow): void {
 
 /** Gives the child runs their verdict, and again if they must stay for longer. */
 export function handleEarlier(run: StoredRun): void {
-  const staysOpen = run.head?.isCancelling && !run.context.awaitsCancelled;
-  const given = staysOpen ? "unhandled" : "handled";
+  const given = run.head?.isCancelling ? "unhandled" : "handled";
   for (const [key, row] of earlierOf(run)) {
     const keepUntil = Math.max(row.keepUntil, run.keepsChildrenUntil);
     const isDue = row.verdict === "pending" || keepUntil > row.keepUntil;
@@ -59,12 +58,11 @@ export function cancelEarlier(run: StoredRun, key: string): ChildRow | null {
   if (!row || !isLeft(run, key, row) || row.child.isShielded) return null;
   const { awaitsCancelled } = run.context;
   const child = { ...row.child, cancelledBy: "run" } as const;
-  // Its compensation may fail, so it decides whether it is handled.
+  // It has not compensated, so its failure stays open.
   run.store.set(EARLIER + key, { ...row, child, verdict: "unhandled" });
   if (!row.child.cancelledBy) {
-    if (awaitsCancelled) {
-      sendCancel(run, key, child, "run", row.verdict !== "unhandled");
-    } else if (child.kind === "run") {
+    if (awaitsCancelled) sendCancel(run, key, child, "run");
+    else if (child.kind === "run") {
       sendRequest(run, key, child, "cancel", { ifFailed: true });
     }
   }

@@ -22,11 +22,12 @@ const LINGER = 10;
 const MIN_BUSY = 1_000;
 const MAX_BUSY = 30_000;
 
-/** The cancel that a failed run has got from its parent. With `isWithdrawn` or `ifFailed`, its shielded children go on. */
+/** The cancel that a failed run has got from its parent. With `isKept` or `ifFailed`, its shielded children go on. */
 interface Cancel {
   /** The run will pass on the verdict of its parent. */
   readonly awaitsVerdict?: boolean | undefined;
-  readonly isWithdrawn?: true | undefined;
+  /** The run keeps it for its retry. */
+  readonly isKept?: boolean | undefined;
   readonly ifFailed?: true | undefined;
 }
 
@@ -154,18 +155,13 @@ export class Family {
   }
 
   /** Cancels the children that are left, as the run has no use for them any more. */
-  cancelChildren({ awaitsVerdict, isWithdrawn, ifFailed }: Cancel = {}): void {
+  cancelChildren({ awaitsVerdict, isKept, ifFailed }: Cancel = {}): void {
     const run = this.#run;
-    const { askAt, hasFailedChild, state, handling } = run.head ?? {};
+    const { askAt, hasFailedChild } = run.head ?? {};
     if (askAt === undefined && !hasFailedChild) return;
-    const isHandled = state === "done" || state === "cancelled" ||
-      state === "failed" && handling === "handled";
-    const sparesShielded = isWithdrawn || ifFailed;
-    // Somebody may have retried a failed child alone.
-    const stopsRetried = isWithdrawn && !ifFailed &&
-      run.context.awaitsCancelled;
+    const sparesShielded = isKept || ifFailed;
     for (const [key, { child }] of earlierOf(run)) {
-      if (stopsRetried) cancelEarlier(run, key);
+      if (isKept) cancelEarlier(run, key);
       else if (child.kind === "run" && !(sparesShielded && child.isShielded)) {
         sendRequest(run, key, child, "cancel", { ifFailed: true });
       }
@@ -184,13 +180,13 @@ export class Family {
       if (isOpen) {
         if (child.cancelledBy) continue;
         run.store.set(key, { ...row, child: { ...child, cancelledBy: "run" } });
-      } else if (child.kind === "job" && !(stopsRetried && row.isRetriable)) {
+      } else if (child.kind === "job" && !(isKept && row.isRetriable)) {
+        // Otherwise, somebody may have retried it alone.
         continue;
       }
       // A run that has failed passes it on to its own children.
       sendRequest(run, key, child, "cancel", {
         hasVerdict: child.kind === "job" || awaitsVerdict && needsVerdict(row),
-        isHandled: isHandled && isOpen,
         ifFailed: ifFailed && !isOpen,
       });
     }

@@ -48,9 +48,7 @@ export class ParentLink {
     }
     // Under the lenient rules, a compensation need not be shielded.
     const isWithdrawn = ruleSet.cancelLasts && request.isWithdrawn;
-    if (isWithdrawn && head.state === "failed") {
-      this.#run.update({ isWithdrawn });
-    }
+    if (isWithdrawn && head.state === "failed") this.#withdraw(head, op);
     if (op === "handled" || op === "unhandled") {
       const { verdicts } = this.#child;
       verdicts.take(op, numberIn(request.keepUntil));
@@ -115,18 +113,30 @@ export class ParentLink {
     });
   }
 
-  #cancel(head: Head, request: LaterRequest): void {
+  /** Takes the lasting cancel of an ancestor after a failure. Unless that is handled, a bulk retry may follow, which should only compensate. */
+  #withdraw({ handling }: Head, op: LaterRequest["op"]): void {
+    const { verdicts } = this.#child;
+    const isHandled = op === "handled" ||
+      op !== "unhandled" && handling === "handled";
+    const isKept = !isHandled && this.#run.context.awaitsCancelled;
+    this.#run.update({
+      isWithdrawn: true,
+      ...isKept && { isCancelling: true },
+    });
+    if (op === "cancel") verdicts.judgeAll(verdicts.final);
+  }
+
+  #cancel(head: Head, { hasVerdict, ifFailed }: LaterRequest): void {
     const { family, verdicts } = this.#child;
-    const { hasVerdict, isHandled, isWithdrawn, ifFailed } = request;
-    const hasFailed = head.state === "failed";
-    const awaitsVerdict = hasVerdict && hasFailed;
     // If its compensation fails, somebody must repair that.
-    if (isHandled && hasFailed && !head.wasCancelled) verdicts.take("handled");
-    else if (head.handling === "pending" && !awaitsVerdict) {
+    const awaitsVerdict = hasVerdict && head.state === "failed";
+    if (head.handling === "pending" && !awaitsVerdict) {
       verdicts.take("unhandled");
-    } else if (isWithdrawn && hasFailed) verdicts.judgeAll(verdicts.final);
-    if (hasFailed) {
-      return family.cancelChildren({ awaitsVerdict, isWithdrawn, ifFailed });
+    }
+    if (head.state === "failed") {
+      const isKept = this.#run.context.awaitsCancelled &&
+        this.#run.head?.isCancelling;
+      return family.cancelChildren({ awaitsVerdict, isKept, ifFailed });
     }
     // A second cancel would abort its compensation.
     if (!head.wasCancelled && !ifFailed) this.#child.cancel();

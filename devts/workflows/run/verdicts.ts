@@ -33,12 +33,10 @@ export class Verdicts {
   }
 
   /** Stores the verdict of the parent, and passes it on if this run has failed. */
-  take(given: Verdict, keepUntil = 0): void {
+  take(verdict: Verdict, keepUntil = 0): void {
     const run = this.#run;
-    const { state, ended = 0, handling: before } = run.head ?? {};
+    const { state, ended = 0 } = run.head ?? {};
     if (state !== "failed") return run.update({ handling: undefined });
-    // A parent does not learn whether its cancel has handled the failure.
-    const verdict = before === "handled" ? before : given;
     const handling = verdict === "handled" ? verdict : undefined;
     run.update({ handling });
     run.plan(

@@ -212,32 +212,66 @@ async function shopOf(
   return flow;
 }
 
-/** Cancels an order right after its retry, and checks the `handling` of its failed descendants. */
-function handles(awaitCancelled: boolean): (lab: Lab) => Promise<void> {
+/** Cancels an order right after its retry, and then retries its failed descendants. */
+function retriesAfterCancel(
+  awaitCancelled: boolean,
+  expected: string[],
+): (lab: Lab) => Promise<void> {
   return async (lab) => {
-    const flow = await shopOf(lab, () => true, awaitCancelled);
+    let isDown = true;
+    const flow = await shopOf(lab, () => isDown, awaitCancelled);
+    isDown = false;
     await flow.retry("order");
     await flow.cancel("order");
-    await lab.clock.advance(HOUR);
-    await flow.remove("order");
-    await lab.clock.advance(HOUR);
-    for (const id of ["sale", "parcel"]) {
-      const { state, handling } = await flow.get(id) ?? {};
-      assertEquals([state, handling === "handled"], ["failed", awaitCancelled]);
+    for (const id of ["parcel", "sale"]) {
+      await lab.clock.advance(2 * HOUR);
+      assertEquals((await flow.get(id))?.handling, undefined);
+      assert(await flow.retry(id));
     }
+    await lab.clock.advance(2 * HOUR);
+    assertEquals(lab.seen, expected);
   };
 }
 
 testRule(
-  "with awaitCancelled, a cancel right after a retry handles the failed descendants",
-  handles(true),
-  { file: "verdicts.ts", code: 'before === "handled" ?', fault: "false ?" },
+  "with awaitCancelled, a failed descendant keeps the cancel of its ancestor, so its retry only compensates",
+  retriesAfterCancel(true, ["undo order", "undo parcel", "undo sale"]),
+  { file: "parent_link.ts", code: "{ isCancelling: true }", fault: "{}" },
 );
 
-testRule("without it, they stay dead letters", handles(false), {
-  file: "earlier_children.ts",
-  code: "if (awaitsCancelled)",
-  fault: "if (true)",
+testRule(
+  "without it, its retry goes on with the work",
+  retriesAfterCancel(false, ["undo order", "ship"]),
+  {
+    file: "parent_link.ts",
+    code: "!isHandled && this.#run.context.awaitsCancelled",
+    fault: "!isHandled",
+  },
+);
+
+Deno.test("the end of a cancelled parent cancels the shielded job of a child whose failure it has handled", async () => {
+  await using lab = new Lab();
+  lab.ruleSet = SAFE;
+  const flow: Workflow<void, unknown> = await lab.deploy(
+    (step): Promise<unknown> =>
+      step.runId === "child"
+        ? Promise.all([
+          step.shielded.call("charge", queue, "charge", { delay: HOUR }),
+          step.call("ship", queue, "ship"),
+        ])
+        : step.call("sell", flow, undefined, { id: "child" })
+          .catch(() => step.waitFor("decision")),
+    { awaitCancelled: true },
+  );
+  const queue = queueOf(lab, (data) => data === "ship");
+  const id = await flow.start();
+  await lab.clock.advance(MINUTE);
+  await flow.cancel(id);
+  await lab.clock.advance(2 * HOUR);
+  assertEquals([(await flow.get("child"))?.handling, lab.seen], [
+    "handled",
+    [],
+  ]);
 });
 
 for (const awaitCancelled of [true, false]) {

@@ -30,7 +30,7 @@ const sales = define.workflow("sales", async (step, isDeep: boolean) => {
   await step.sleep("wait", isDeep ? 50 : 100);
   if (isDeep) await step.call("check", checks, undefined);
   throw new Error("declined");
-});
+}, { awaitCancelled: true });
 // It does not decide on the failures for a day.
 const orders = define.workflow("orders", async (step, timeout: number) => {
   await Promise.allSettled([
@@ -135,20 +135,25 @@ Deno.test("a cancel that crosses the failure of a child leaves no job for a bulk
   });
 });
 
-Deno.test("nor a child run, even once the parent is removed", async () => {
+Deno.test("nor does a bulk retry of the child runs repeat their work", async () => {
   await play(async (app, timeout) => {
     const id = await app.resales.start();
     await sleep(3 * (timeout - 70));
-    if (!await app.resales.cancel(id)) return;
-    await sleep(1_000);
-    await app.resales.remove(id);
+    if (await app.resales.cancel(id)) return;
+    await app.resales.retry(id);
+    await app.resales.cancel(id);
   }, async (app) => {
-    const failed = await Array.fromAsync(app.resales.list("failed"));
-    for (const children of [app.sales, app.checks]) {
-      const all = await Array.fromAsync(children.list("failed"));
-      assert(all.length > failed.length, children.name);
-      assertEquals(all.filter((one) => !one.handling).length, failed.length);
+    let retried = 0;
+    for await (const { id } of app.resales.list("cancelled")) {
+      const child = (await app.resales.get(id))?.steps[0]?.child?.id ?? "";
+      const { state, handling } = await app.sales.get(child) ?? {};
+      if (state !== "failed" || handling) continue;
+      await app.sales.retry(child);
+      await app.sales.result(child).catch(() => {});
+      assertEquals((await app.sales.get(child))?.state, "cancelled");
+      retried++;
     }
+    assert(retried > 0);
   });
 });
 
