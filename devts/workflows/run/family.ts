@@ -177,13 +177,12 @@ export class Family {
         continue;
       }
       const isOpen: boolean = isAwaited(row);
+      // Somebody may have retried a failed job alone.
+      const mayRun = isKept && row.isRetriable;
       if (isOpen) {
         if (child.cancelledBy) continue;
         run.store.set(key, { ...row, child: { ...child, cancelledBy: "run" } });
-      } else if (child.kind === "job" && !(isKept && row.isRetriable)) {
-        // Otherwise, somebody may have retried it alone.
-        continue;
-      }
+      } else if (child.kind === "job" && !mayRun) continue;
       // A run that has failed passes it on to its own children.
       sendRequest(run, key, child, "cancel", {
         hasVerdict: child.kind === "job" || awaitsVerdict && needsVerdict(row),
