@@ -87,8 +87,7 @@ export interface JobsOptions extends ObjectsOptions {
   readonly jitter?: number;
   /**
    * If `true`, a step learns that its running job was cancelled or removed only once the handler has stopped, or after
-   * `lease`. Its compensation then comes after the work. If the handler completes in that time, the step resolves.
-   * Also without a step, the job keeps its key for that time.
+   * `lease`. Its compensation then comes after the work.
    *
    * @default {true if the node has `defaults: "1.0"`, otherwise false}
    */
@@ -517,8 +516,7 @@ export interface Jobs<T, R, S = R, I = T> {
   /**
    * Cancels a job, even one that runs. Returns false if it has finished.
    *
-   * The signal of a running handler aborts, and the handler keeps its slot and its key for up to 5 s. With
-   * `awaitCancelled`, it keeps them for up to `lease`, and may still complete a job that a step awaits.
+   * The signal of a running handler aborts, and the handler keeps its slot and its key for up to 5 s.
    *
    * @example
    * ```ts ignore

@@ -1,4 +1,17 @@
 /** The warnings for a job that is stopped after it has begun its work. */
+import { originOf } from "./identity.ts";
+import type { QueueRules } from "./options.ts";
+import { isCancelled, type JobRow } from "./rows.ts";
+
+/** Returns true if the job with this origin was cancelled, removed or replaced. `job` has its id now. */
+export function isLastAttempt(
+  job: JobRow | undefined,
+  origin: number,
+  { keep }: Pick<QueueRules, "keep">,
+): boolean {
+  // Without `keep`, a job that has succeeded is missing too.
+  return job ? isCancelled(job) || originOf(job) !== origin : keep > 0;
+}
 
 /** Returns the warning for a job that will not repeat an attempt whose end is unknown. */
 export function inDoubt(id: string, verb: string): string {
@@ -11,7 +24,7 @@ export function inDoubt(id: string, verb: string): string {
 export function stoppedAfterCommit(id: string): string {
   return `the job ${
     JSON.stringify(id)
-  } was cancelled or removed, but its once() has committed. Its result and its published items are dropped: pass work on inside once()`;
+  } was cancelled, removed or replaced, but its once() has committed. Its result is dropped, and so is anything that it has passed to publish()`;
 }
 
 /** Returns the warning for a chain of jobs that has survived a cancel. */

@@ -2,9 +2,9 @@
  * The attempts whose jobs were cancelled or removed. Their handlers take time to stop, so they keep their slots and
  * keys until their workers report that. A failover restarts their timers.
  *
- * A handler that hangs loses its key and its share of `concurrency` after a few seconds, or a lease. But it still
- * takes a slot of its worker, so it counts for `perGroup` while that worker reports it. Otherwise each cancellation
- * would give its tenant one more slot.
+ * A handler that hangs loses its key and its share of `concurrency` after a few seconds. But it still takes a slot of
+ * its worker, so it counts for `perGroup` while that worker reports it. Otherwise each cancellation would give its
+ * tenant one more slot.
  */
 import { quoted, warnEvery } from "@devts/node/internal";
 import type { KeyStore } from "@devts/node/objects/internal";
@@ -12,7 +12,6 @@ import type { Held } from "../messages.ts";
 import { ABORTED, type AbortedRow } from "../rows.ts";
 import type { GroupLimits } from "./group_limits.ts";
 import type { Keys } from "./keys.ts";
-import { inDoubt } from "../warnings.ts";
 import type { LimitsContext } from "./limits.ts";
 import type { Assignment } from "./worker_table.ts";
 
@@ -30,7 +29,6 @@ interface Aborted extends Pick<Assignment, "worker" | "key" | "group"> {
 interface AbortedContext extends LimitsContext {
   /** Returns a monotonic time in ms. */
   readonly now: () => number;
-  readonly warn: (message: string) => void;
 }
 
 /** The aborted attempts of a queue. The slots of its workers, and the attempts of the last seconds, bound their number. */
@@ -60,12 +58,6 @@ export class AbortedAttempts {
     return this.#all.size;
   }
 
-  has(id: string, added: number): boolean {
-    return this.#all.values().some((one) =>
-      one.id === id && one.added === added
-    );
-  }
-
   /** Keeps the slot and the key of an attempt, before its job gives them up. */
   add(id: string, added: number, { worker, key, group }: Assignment): void {
     const row: AbortedRow = [worker, key, group];
@@ -86,9 +78,7 @@ export class AbortedAttempts {
     added: number,
     [worker, key, group = ""]: AbortedRow,
   ): void {
-    const { now, rules: { awaitCancelled, lease } } = this.#context;
-    // While its result may still count, the next job of its key must not overtake it.
-    const end = now() + Math.max(GRACE, awaitCancelled ? lease : 0);
+    const end = this.#context.now() + GRACE;
     this.#all.add({ id, added, worker, key, group, end });
     this.#groups.countRunning(group, 1);
     if (key === "") return;
@@ -117,13 +107,9 @@ export class AbortedAttempts {
     }
   }
 
-  /** Names the attempts that a lost worker can no longer report. */
-  warnOfLoss(worker: string): void {
-    for (const one of this.#all) if (one.worker === worker) this.#warn(one);
-  }
-
-  #warn({ id }: Aborted): void {
-    this.#context.warn(inDoubt(id, "cancelled or removed"));
+  /** Returns the ids and the workers of those that keep their slots. */
+  list(): readonly Pick<Aborted, "id" | "worker">[] {
+    return [...this.#all];
   }
 
   /** Notes the ids whose aborted handlers a worker still runs. An id occurs once for each of them. */
@@ -151,8 +137,6 @@ export class AbortedAttempts {
     }
     for (const one of this.#all) {
       if (one.end > now) break;
-      // A few seconds of silence are common.
-      if (this.#context.rules.awaitCancelled) this.#warn(one);
       if (this.#reported.has(one)) this.#keepGroup(one);
       else this.#delete(one);
     }

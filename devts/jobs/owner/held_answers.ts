@@ -5,6 +5,7 @@
 import type { KeyStore, ReplyTo } from "@devts/node/objects/internal";
 import type { ChildAnswer } from "../../work/children.ts";
 import { ANSWER, type AnswerRow } from "../rows.ts";
+import { inDoubt } from "../warnings.ts";
 import type { TableContext } from "./table.ts";
 
 /** The answers that wait. The attempts that were aborted within one lease bound their number. */
@@ -79,6 +80,9 @@ export class HeldAnswers {
       if (left > 0 && !hasStopped?.(row)) {
         next = Math.min(next, left);
         continue;
+      }
+      if (left <= 0 && row.counts) {
+        this.#context.warn(inDoubt(row.id, "cancelled"));
       }
       this.#release(row.replyTo, { kind: row.kind });
     }

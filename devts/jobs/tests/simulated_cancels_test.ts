@@ -147,7 +147,7 @@ testRule(
   },
 );
 
-/** Cancels a run whose job takes a minute, and checks what arrives of that job and of a later one with its key. */
+/** Cancels a run whose job takes a minute, and checks what arrives of that job. */
 function publishes(
   removed: "run" | "job" | null,
 ): (create: typeof jobsWith) => Promise<void> {
@@ -162,7 +162,7 @@ function publishes(
         const mails = scope.use("mails", create<string, void>({}, TINY));
         const orders = scope.use(
           "orders",
-          workflow((step) => step.call("pay", queue, "first", { key: "a" })),
+          workflow((step) => step.call("pay", queue, "first")),
         );
         return { queue, mails, orders };
       },
@@ -171,22 +171,19 @@ function publishes(
     const got: string[] = [];
     mails.work((name) => void got.push(name));
     queue.work(async (name, job) => {
-      id ||= job.id;
-      if (name === "first") {
-        await new Promise<void>((resolve) => clock.after(60_000, resolve));
-      }
+      id = job.id;
+      await new Promise<void>((resolve) => clock.after(60_000, resolve));
       job.publish(mails, name);
-      if (name === "first") job.publish(queue, "third", { delay: 1e7 });
-    }, { concurrency: 2 });
+      job.publish(queue, "next", { delay: 1e7 });
+    });
     const run = await clock.settle(orders.start());
     await clock.passUntil(() => id !== "");
     await clock.settle(orders.cancel(run));
-    await clock.settle(queue.add("second", { key: "a" }));
     await clock.pass(1_000);
     if (removed === "run") await clock.settle(orders.remove(run));
     if (removed === "job") await clock.settle(queue.remove(id));
     await clock.pass(120_000);
-    assertEquals(got, removed ? ["second"] : ["first", "second"]);
+    assertEquals(got, removed ? [] : ["first"]);
     assertEquals(
       scene.log.lines.some(({ text }) => text.includes("despite its cancel")),
       !removed,
@@ -194,11 +191,8 @@ function publishes(
   };
 }
 
-testRule("it keeps its key until it has published", publishes(null), {
-  file: "aborted_attempts.ts",
-  code: "awaitCancelled ? lease : 0",
-  fault: "0",
-});
+Deno.test("the log says if it adds a job to its own queue", () =>
+  publishes(null)(jobsWith));
 testRule("it publishes nothing once its run is removed", publishes("run"), {
   file: "queue.ts",
   code: "if (request.isGone) this.#heldAnswers.disown(id);",

@@ -813,7 +813,9 @@ const RULES: Readonly<Record<string, Rule>> = {
           job.publish(mails, fate);
         });
         for (const fate of ["aborted", "cancelled", "removed", "replaced"]) {
-          const warning = `"${await queue.add(fate)}" was cancelled or removed`;
+          const warning = `"${await queue.add(fate, {
+            id: fate,
+          })}" was cancelled, removed or`;
           await eventually(() =>
             shop.log.lines.some(({ text }) => text.includes(warning))
           );
