@@ -133,6 +133,8 @@ export interface Head extends Origin {
   readonly mayLeaveOrphans?: true | undefined;
   /** `true` from a cancel that lasts, also of an ancestor, until a retry. Nobody has a use for its unshielded jobs. */
   readonly isWithdrawn?: true | undefined;
+  /** `true` if it has failed, and a cancel before its retry could skip a failed shielded step. */
+  readonly needsFullRetry?: true | undefined;
   /** `true` if an ancestor is gone. Its children learn that when it ends. */
   readonly isOrphan?: true | undefined;
   /** `true` if its last retry lets no child run start afresh. */
@@ -196,7 +198,7 @@ export interface ChildRow extends Child {
 /** A job or a child run whose step `retry` has reopened. */
 export interface EarlierRow {
   readonly child: ChildRow;
-  /** The verdict on a run. It is `pending` until that is sent `handled`. */
+  /** It is `pending` until the child is sent one. */
   readonly verdict: Verdict | "pending";
   /** Time until which it must stay, as its step may still start it again. It is above 0. */
   readonly keepUntil: number;

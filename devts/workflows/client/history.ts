@@ -67,7 +67,7 @@ export async function readRetryPlan(
 ): Promise<RetryPlan | null> {
   const read = await readRows(runner);
   if (!read) return null;
-  const { summary, cancelLasts = own.cancelLasts } = read.first;
+  const { summary, isCancelling, cancelLasts = own.cancelLasts } = read.first;
   const children: StepChild[] = [];
   let oldJob: StepChild | undefined;
   for (const [name, row] of read.rows) {
@@ -77,6 +77,8 @@ export async function readRetryPlan(
     // If the failure has overtaken a cancel that does not last, the stopped children start again too.
     const resumes = !cancelLasts && order === undefined && child?.hasStopped;
     if (!child || !isRetriable && !resumes) continue;
+    // The retry keeps a cancel that lasts, and so rejects this step.
+    if (cancelLasts && isCancelling && !child.isShielded) continue;
     if (child.kind === "run") children.push(childOf(child));
     if (child.kind !== "job" || oldJob) continue;
     // An earlier round may have written the receipt.

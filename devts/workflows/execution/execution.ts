@@ -190,6 +190,12 @@ export class Execution {
     return this.#invocation.retriable();
   }
 
+  /** `true` if a retry would repeat a shielded step beside other steps. To reject those could end the run without it. */
+  get needsFullRetry(): boolean {
+    return this.#invocation.retriesShielded &&
+      this.#journal.open.size + this.retriable().length > 1;
+  }
+
   /** Notes that a message with this name has arrived. */
   received(name: string): void {
     this.#readers.received(name);

@@ -3,6 +3,7 @@
  * With `awaitCancelled`, the step then awaits its child as an open call. After a patch, the function may never ask for the step.
  */
 import { senderOf } from "@devts/node/objects/internal";
+import type { Verdict } from "../../work/children.ts";
 import {
   type ChildRow,
   EARLIER,
@@ -26,27 +27,27 @@ export function noteEarlier(run: StoredRun, key: string, row: StepRow): void {
     round,
     ...isShielded && { isShielded },
   };
-  // The next start of a job undoes its verdict. A run would pass it on, so it gets none if its step starts it at once.
-  if (kind === "job" && row.isRetriable && isMounted(run, child)) {
-    sendRequest(run, key, child, "handled");
-  }
+  // A compensation stays a dead letter until it succeeds.
+  const staysOpen = isShielded || row.child.cancelledBy === "run";
   const earlier: EarlierRow = {
     child,
-    verdict: row.child.cancelledBy === "run" ? "unhandled" : "pending",
+    verdict: staysOpen ? "unhandled" : "pending",
     keepUntil: Math.max(1, run.keepsChildrenUntil),
   };
   run.store.set(EARLIER + key, earlier);
   run.update({ hasFailedChild: true });
 }
 
-/** Gives the child runs their verdict, and again if they must stay for longer. */
-export function handleEarlier(run: StoredRun): void {
-  const given = run.head?.isCancelling ? "unhandled" : "handled";
+/** Gives the children their verdict, and the runs again if they must stay for longer. */
+export function handleEarlier(run: StoredRun, given: Verdict): void {
   for (const [key, row] of earlierOf(run)) {
     const keepUntil = Math.max(row.keepUntil, run.keepsChildrenUntil);
-    const isDue = row.verdict === "pending" || keepUntil > row.keepUntil;
-    if (row.child.kind !== "run" || !isDue) continue;
-    const verdict = row.verdict === "pending" ? given : row.verdict;
+    const isRun = row.child.kind === "run";
+    const isLonger = isRun && keepUntil > row.keepUntil;
+    if (row.verdict !== "pending" && !isLonger) continue;
+    // A run has not compensated.
+    const first = isRun && run.head?.isCancelling ? "unhandled" : given;
+    const verdict = row.verdict === "pending" ? first : row.verdict;
     sendRequest(run, key, row.child, verdict, { keepUntil });
     run.store.set(EARLIER + key, { ...row, verdict, keepUntil });
   }
@@ -58,8 +59,11 @@ export function cancelEarlier(run: StoredRun, key: string): ChildRow | null {
   if (!row || !isLeft(run, key, row) || row.child.isShielded) return null;
   const { awaitsCancelled } = run.context;
   const child = { ...row.child, cancelledBy: "run" } as const;
-  // It has not compensated, so its failure stays open.
-  run.store.set(EARLIER + key, { ...row, child, verdict: "unhandled" });
+  const verdict = child.kind === "run" ? "unhandled" : "handled";
+  run.store.set(EARLIER + key, { ...row, child, verdict });
+  if (row.verdict === "pending") {
+    sendRequest(run, key, child, verdict, { keepUntil: row.keepUntil });
+  }
   if (!row.child.cancelledBy) {
     if (awaitsCancelled) sendCancel(run, key, child, "run");
     else if (child.kind === "run") {

@@ -114,11 +114,12 @@ export class ParentLink {
   }
 
   /** Takes the lasting cancel of an ancestor after a failure. Unless that is handled, a bulk retry may follow, which should only compensate. */
-  #withdraw({ handling }: Head, op: LaterRequest["op"]): void {
+  #withdraw({ handling, needsFullRetry }: Head, op: LaterRequest["op"]): void {
     const { verdicts } = this.#child;
     const isHandled = op === "handled" ||
       op !== "unhandled" && handling === "handled";
-    const isKept = !isHandled && this.#run.context.awaitsCancelled;
+    const isKept = this.#run.context.awaitsCancelled && !isHandled &&
+      !needsFullRetry;
     this.#run.update({
       isWithdrawn: true,
       ...isKept && { isCancelling: true },

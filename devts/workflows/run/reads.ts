@@ -31,6 +31,7 @@ export interface RowPage {
   readonly parent?: RunParent;
   /** The rule of this run. An owner of 0.7.0 leaves it out. */
   readonly cancelLasts?: boolean;
+  readonly isCancelling?: true | undefined;
   /** The stored row of its labels, if the caller has asked for that. */
   readonly labels?: Uint8Array;
   readonly rows: readonly (readonly [name: string, value: unknown])[];
@@ -67,6 +68,7 @@ export function readRows(
     summary,
     nonce: head.nonce,
     cancelLasts: run.ruleSet.cancelLasts,
+    isCancelling: head.isCancelling,
     ...parent,
     ...labels && { labels },
     rows,

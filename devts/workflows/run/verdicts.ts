@@ -56,7 +56,7 @@ export class Verdicts {
   judgeAll(verdict: Verdict | null, mayRetry = false): void {
     const { state, hasFailedChild } = this.#run.head ?? {};
     if (!hasFailedChild && state !== "failed") return;
-    handleEarlier(this.#run);
+    handleEarlier(this.#run, verdict ?? "unhandled");
     for (const key of this.#run.store.names(STEP, {})) {
       this.judge(key, verdict, mayRetry);
     }

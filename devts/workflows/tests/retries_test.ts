@@ -39,8 +39,8 @@ testRule(
   },
   {
     file: "earlier_children.ts",
-    code: '"job" && row.isRetriable',
-    fault: '"job" && false',
+    code: 'staysOpen ? "unhandled" : "pending"',
+    fault: '"unhandled"',
   },
 );
 
@@ -226,7 +226,7 @@ function retriesAfterCancel(
     for (const id of ["parcel", "sale"]) {
       await lab.clock.advance(2 * HOUR);
       assertEquals((await flow.get(id))?.handling, undefined);
-      assert(await flow.retry(id));
+      assert(await flow.retry(id, { restart: false }));
     }
     await lab.clock.advance(2 * HOUR);
     assertEquals(lab.seen, expected);
@@ -244,7 +244,7 @@ testRule(
   retriesAfterCancel(false, ["undo order", "ship"]),
   {
     file: "parent_link.ts",
-    code: "!isHandled && this.#run.context.awaitsCancelled",
+    code: "this.#run.context.awaitsCancelled && !isHandled",
     fault: "!isHandled",
   },
 );
@@ -393,5 +393,61 @@ testRule(
     }
     assertEquals([(await flow.get("1"))?.state, lab.seen], ["done", ["pay"]]);
   },
-  { file: "verdicts.ts", code: "handleEarlier(this.#run);", fault: "" },
+  {
+    file: "verdicts.ts",
+    code: 'handleEarlier(this.#run, verdict ?? "unhandled");',
+    fault: "",
+  },
 );
+
+testRule(
+  "a child keeps no cancel that would skip its failed refund",
+  async (lab) => {
+    lab.ruleSet = SAFE;
+    let isDown = true;
+    const flow: Workflow<void, unknown> = await lab.deploy(
+      (step): Promise<unknown> =>
+        step.runId === "child"
+          ? Promise.all([
+            step.sleep("restock", 9 * HOUR),
+            step.shielded.do("refund", () => {
+              assert(!isDown);
+              lab.seen.push("refund");
+            }),
+          ])
+          : step.call("sell", flow, undefined, { id: "child" }),
+      { attempts: 1, awaitCancelled: true },
+    );
+    const id = await flow.start();
+    await lab.clock.advance(MINUTE);
+    await flow.retry(id);
+    await flow.cancel(id);
+    await lab.clock.advance(MINUTE);
+    isDown = false;
+    await flow.retry("child");
+    await lab.clock.advance(MINUTE);
+    assertEquals(lab.seen, ["refund"]);
+  },
+  { file: "parent_link.ts", code: "!needsFullRetry", fault: "true" },
+);
+
+for (const cause of ["is shielded", "is removed"]) {
+  Deno.test(`after a retry, a failed job stays a dead letter if its step ${cause}`, async () => {
+    await using lab = new Lab();
+    let isDown = true;
+    const flow = await lab.deploy((step): Promise<unknown> =>
+      isDown
+        ? (cause === "is shielded" ? step.shielded : step)
+          .call("refund", queue, "refund")
+        : step.waitFor("checked")
+    );
+    const queue = queueOf(lab, () => isDown);
+    const id = await flow.start();
+    await lab.clock.advance(MINUTE);
+    isDown = false;
+    await flow.retry(id);
+    if (cause === "is removed") await flow.remove(id);
+    await lab.clock.advance(MINUTE);
+    assertEquals(await queue.retryAll(), 1);
+  });
+}
