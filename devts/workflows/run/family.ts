@@ -22,12 +22,12 @@ const LINGER = 10;
 const MIN_BUSY = 1_000;
 const MAX_BUSY = 30_000;
 
-/** The cancel that a failed run has got from its parent. With `isKept` or `ifFailed`, its shielded children go on. */
+/** The cancel that a failed run has got from its parent. With `mayCompensate` or `ifFailed`, its shielded children go on. */
 interface Cancel {
   /** The run will pass on the verdict of its parent. */
   readonly awaitsVerdict?: boolean | undefined;
-  /** The run keeps it for its retry. */
-  readonly isKept?: boolean | undefined;
+  /** The cancel lasts, and a retry of the run may follow. */
+  readonly mayCompensate?: boolean | undefined;
   readonly ifFailed?: true | undefined;
 }
 
@@ -155,13 +155,15 @@ export class Family {
   }
 
   /** Cancels the children that are left, as the run has no use for them any more. */
-  cancelChildren({ awaitsVerdict, isKept, ifFailed }: Cancel = {}): void {
+  cancelChildren(
+    { awaitsVerdict, mayCompensate, ifFailed }: Cancel = {},
+  ): void {
     const run = this.#run;
     const { askAt, hasFailedChild } = run.head ?? {};
     if (askAt === undefined && !hasFailedChild) return;
-    const sparesShielded = isKept || ifFailed;
+    const sparesShielded = mayCompensate || ifFailed;
     for (const [key, { child }] of earlierOf(run)) {
-      if (isKept) cancelEarlier(run, key);
+      if (mayCompensate) cancelEarlier(run, key);
       else if (child.kind === "run" && !(sparesShielded && child.isShielded)) {
         sendRequest(run, key, child, "cancel", { ifFailed: true });
       }
@@ -178,7 +180,7 @@ export class Family {
       }
       const isOpen: boolean = isAwaited(row);
       // Somebody may have retried a failed job alone.
-      const mayRun = isKept && row.isRetriable;
+      const mayRun = mayCompensate && row.isRetriable;
       if (isOpen) {
         if (child.cancelledBy) continue;
         run.store.set(key, { ...row, child: { ...child, cancelledBy: "run" } });

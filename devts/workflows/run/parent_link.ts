@@ -135,9 +135,10 @@ export class ParentLink {
       verdicts.take("unhandled");
     }
     if (head.state === "failed") {
-      const isKept = this.#run.context.awaitsCancelled &&
-        this.#run.head?.isCancelling;
-      return family.cancelChildren({ awaitsVerdict, isKept, ifFailed });
+      const { isWithdrawn, handling } = this.#run.head ?? {};
+      const mayCompensate = this.#run.context.awaitsCancelled && isWithdrawn &&
+        handling !== "handled";
+      return family.cancelChildren({ awaitsVerdict, mayCompensate, ifFailed });
     }
     // A second cancel would abort its compensation.
     if (!head.wasCancelled && !ifFailed) this.#child.cancel();
