@@ -1,6 +1,7 @@
 /**
  * The children of the steps that a retry has reopened, until these steps start them again. A cancel may come first.
- * With `awaitCancelled`, the step then awaits its child as an open call. After a patch, the function may never ask for the step.
+ * With `awaitCancelled`, the step then awaits its child as an open call. After a patch, the function may never ask for
+ * the step.
  */
 import { senderOf } from "@devts/node/objects/internal";
 import type { Verdict } from "../../work/children.ts";
