@@ -3,7 +3,7 @@ import { originOf } from "./identity.ts";
 import type { QueueRules } from "./options.ts";
 import { isCancelled, type JobRow } from "./rows.ts";
 
-/** Returns true if the job with this origin was cancelled, removed or replaced. `job` has its id now. */
+/** Returns true if the job with this origin is known to be cancelled, replaced or gone. `job` has its id now. */
 export function isLastAttempt(
   job: JobRow | undefined,
   origin: number,

@@ -14,7 +14,7 @@
  *
  * Only an unhandled failure is retried in bulk, and a handled one raises no alert. If a parent fails and has a parent
  * itself, it passes on the verdict that it gets. A child run that a lasting cancel reaches too late stays unhandled, as
- * it has not compensated. With `awaitCancelled`, it keeps that cancel for its retry.
+ * it has not compensated. With `awaitCancelled`, it usually keeps that cancel for its retry.
  */
 import { quoted } from "@devts/node/internal";
 import {

@@ -102,6 +102,8 @@ export class Execution {
   readonly #children: Children;
   readonly #attempts: Attempts;
   readonly #scheduler: Scheduler;
+  /** The rows of the shielded steps. */
+  readonly #shielded = new Set<string>();
   readonly #invocation: Invocation;
   #state: State = { name: "new" };
   #role: Role = "owner";
@@ -190,10 +192,14 @@ export class Execution {
     return this.#invocation.retriable();
   }
 
-  /** `true` if a retry would repeat a shielded step beside other steps. To reject those could end the run without it. */
+  /** `true` if a shielded `do` has failed beside unshielded steps. To reject those could end the run before it repeats. */
   get needsFullRetry(): boolean {
-    return this.#invocation.retriesShielded &&
-      this.#journal.open.size + this.retriable().length > 1;
+    if (this.#shielded.size === 0 || !this.hasFailed) return false;
+    const failed = this.retriable().filter(([, row]) => row.error);
+    const isShielded = (key: string): boolean => this.#shielded.has(key);
+    return failed.some(([key, { kind }]) => kind === "do" && isShielded(key)) &&
+      (failed.some(([key]) => !isShielded(key)) ||
+        [...this.#journal.open].some((call) => !call.isShielded));
   }
 
   /** Notes that a message with this name has arrived. */
@@ -293,6 +299,7 @@ export class Execution {
     if (this.#outcome && (isDo(call) || isChild(call))) {
       this.#run.own.conclude(this.#invocation.turn, undefined);
     }
+    if (call.isShielded) this.#shielded.add(call.key);
     this.#scheduler.place(call);
   }
 

@@ -84,8 +84,6 @@ export class Invocation {
   #turn = 0;
   /** The last turn in which the function has asked for a step. */
   #lastFollowed = -1;
-  /** The last turn in which a shielded step has failed. */
-  #lastFailedShielded = -1;
   /** `true` once the function has reached a step whose result is lost. */
   #hasLostResult = false;
   /** `true` once it has used `step` wrongly. The history must not get the steps that follow. */
@@ -193,7 +191,6 @@ export class Invocation {
     if (row.isCancelled) this.#cancellations.add(error);
     else advice.failed();
     if (isChild(call)) this.#failedCalls.push(call);
-    if (call.isShielded) this.#lastFailedShielded = this.#turn;
     call.interest.state = "rejected";
     call.reject(error);
   }
@@ -210,11 +207,6 @@ export class Invocation {
         (row.isLost ? this.#hasLostResult : row.order > this.#lastFollowed) ||
       replay.patches.isAfter(key, this.#lastFollowed)
     );
-  }
-
-  /** `true` if a retry would repeat a shielded step. */
-  get retriesShielded(): boolean {
-    return this.#lastFailedShielded > this.#lastFollowed;
   }
 
   /** Returns the failed calls after which the function has asked for another step, each once. */

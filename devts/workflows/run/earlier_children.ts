@@ -28,11 +28,10 @@ export function noteEarlier(run: StoredRun, key: string, row: StepRow): void {
     round,
     ...isShielded && { isShielded },
   };
-  // A compensation stays a dead letter until it succeeds.
-  const staysOpen = isShielded || row.child.cancelledBy === "run";
   const earlier: EarlierRow = {
     child,
-    verdict: staysOpen ? "unhandled" : "pending",
+    // The cancel has left it unhandled, as its compensation may have failed.
+    verdict: row.child.cancelledBy === "run" ? "unhandled" : "pending",
     keepUntil: Math.max(1, run.keepsChildrenUntil),
   };
   run.store.set(EARLIER + key, earlier);
@@ -46,8 +45,9 @@ export function handleEarlier(run: StoredRun, given: Verdict): void {
     const isRun = row.child.kind === "run";
     const isLonger = isRun && keepUntil > row.keepUntil;
     if (row.verdict !== "pending" && !isLonger) continue;
-    // A run has not compensated.
-    const first = isRun && run.head?.isCancelling ? "unhandled" : given;
+    // A failed or missing compensation must not be hidden.
+    const staysOpen = row.child.isShielded || isRun && run.head?.isCancelling;
+    const first = staysOpen ? "unhandled" : given;
     const verdict = row.verdict === "pending" ? first : row.verdict;
     sendRequest(run, key, row.child, verdict, { keepUntil });
     run.store.set(EARLIER + key, { ...row, verdict, keepUntil });

@@ -39,7 +39,7 @@ testRule(
   },
   {
     file: "earlier_children.ts",
-    code: 'staysOpen ? "unhandled" : "pending"',
+    code: 'staysOpen ? "unhandled" : given',
     fault: '"unhandled"',
   },
 );
@@ -400,22 +400,29 @@ testRule(
   },
 );
 
-testRule(
-  "a child keeps no cancel that would skip its failed refund",
-  async (lab) => {
+/** Cancels the parent of a child whose shielded refund has failed beside another step, and retries the child. */
+function refundsBeside(
+  other: "sleep" | "failure" | "shielded",
+): (lab: Lab) => Promise<void> {
+  return async (lab) => {
     lab.ruleSet = SAFE;
     let isDown = true;
     const flow: Workflow<void, unknown> = await lab.deploy(
-      (step): Promise<unknown> =>
-        step.runId === "child"
-          ? Promise.all([
-            step.sleep("restock", 9 * HOUR),
-            step.shielded.do("refund", () => {
-              assert(!isDown);
-              lab.seen.push("refund");
-            }),
-          ])
-          : step.call("sell", flow, undefined, { id: "child" }),
+      async (step): Promise<unknown> => {
+        if (step.runId !== "child") {
+          return await step.call("sell", flow, undefined, { id: "child" });
+        }
+        await Promise.all([
+          other === "failure"
+            ? step.do("book", () => assert(false))
+            : (other === "sleep" ? step : step.shielded).sleep("wait", HOUR),
+          step.shielded.do("refund", () => {
+            assert(!isDown);
+            lab.seen.push("refund");
+          }),
+        ]);
+        if (other === "shielded") await step.do("ship", lab.effect("ship"));
+      },
       { attempts: 1, awaitCancelled: true },
     );
     const id = await flow.start();
@@ -425,11 +432,28 @@ testRule(
     await lab.clock.advance(MINUTE);
     isDown = false;
     await flow.retry("child");
-    await lab.clock.advance(MINUTE);
+    await lab.clock.advance(2 * HOUR);
     assertEquals(lab.seen, ["refund"]);
-  },
+  };
+}
+
+testRule(
+  "a child keeps no cancel that would skip its failed refund",
+  refundsBeside("sleep"),
   { file: "parent_link.ts", code: "!needsFullRetry", fault: "true" },
 );
+
+testRule("also if another step has failed first", refundsBeside("failure"), {
+  file: "execution.ts",
+  code: "failed.some(([key]) => !isShielded(key))",
+  fault: "false",
+});
+
+testRule("it keeps one beside shielded steps", refundsBeside("shielded"), {
+  file: "execution.ts",
+  code: "(call) => !call.isShielded",
+  fault: "() => true",
+});
 
 for (const cause of ["is shielded", "is removed"]) {
   Deno.test(`after a retry, a failed job stays a dead letter if its step ${cause}`, async () => {
