@@ -133,7 +133,7 @@ export interface Head extends Origin {
   readonly mayLeaveOrphans?: true | undefined;
   /** `true` from a cancel that lasts, also of an ancestor, until a retry. Nobody has a use for its unshielded jobs. */
   readonly isWithdrawn?: true | undefined;
-  /** `true` if it has failed, and a cancel before its retry could skip a failed shielded `do`. */
+  /** `true` if it has failed, and a cancel before its retry could drop a shielded step. */
   readonly needsFullRetry?: true | undefined;
   /** `true` if an ancestor is gone. Its children learn that when it ends. */
   readonly isOrphan?: true | undefined;

@@ -192,14 +192,16 @@ export class Execution {
     return this.#invocation.retriable();
   }
 
-  /** `true` if a shielded `do` has failed beside unshielded steps. To reject those could end the run before it repeats. */
+  /** `true` if the run has failed with several unfinished steps, and one is shielded. A cancel could drop that one. */
   get needsFullRetry(): boolean {
     if (this.#shielded.size === 0 || !this.hasFailed) return false;
+    // Its retry is cancelled in any case.
+    if (this.#staysCancelled) return false;
     const failed = this.retriable().filter(([, row]) => row.error);
-    const isShielded = (key: string): boolean => this.#shielded.has(key);
-    return failed.some(([key, { kind }]) => kind === "do" && isShielded(key)) &&
-      (failed.some(([key]) => !isShielded(key)) ||
-        [...this.#journal.open].some((call) => !call.isShielded));
+    const unfinished = new Set(failed.map(([key]) => key));
+    // The loser of a race counts too, as a retry may undo its loss.
+    for (const { key } of this.#journal.unsettled) unfinished.add(key);
+    return unfinished.size > 1 && !unfinished.isDisjointFrom(this.#shielded);
   }
 
   /** Notes that a message with this name has arrived. */
@@ -371,6 +373,8 @@ export class Execution {
       this.#scheduler.rejectOpen();
       this.#run.told();
       if (this.#staysCancelled) this.#checkCancels();
+      // No turn may follow, and the shielded steps must begin again.
+      if (this.#scheduler.isShielded) return { name: "again" };
     }
     return this.#wait(Infinity);
   }

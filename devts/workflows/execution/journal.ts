@@ -67,6 +67,11 @@ export class Journal {
     return this.#ended.length;
   }
 
+  /** The open steps, and those whose ends the function has not seen. */
+  get unsettled(): Call[] {
+    return [...this.#open, ...this.#ended.data.map(([call]) => call)];
+  }
+
   /** The highest `order` so far. */
   get lastOrder(): number {
     return this.#lastOrder;

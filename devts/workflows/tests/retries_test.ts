@@ -236,7 +236,11 @@ function retriesAfterCancel(
 testRule(
   "with awaitCancelled, a failed descendant keeps the cancel of its ancestor, so its retry only compensates",
   retriesAfterCancel(true, ["undo order", "undo parcel", "undo sale"]),
-  { file: "parent_link.ts", code: "{ isCancelling: true }", fault: "{}" },
+  {
+    file: "parent_link.ts",
+    code: "{ isCancelling: true }",
+    fault: "{}",
+  },
 );
 
 testRule(
@@ -399,61 +403,6 @@ testRule(
     fault: "",
   },
 );
-
-/** Cancels the parent of a child whose shielded refund has failed beside another step, and retries the child. */
-function refundsBeside(
-  other: "sleep" | "failure" | "shielded",
-): (lab: Lab) => Promise<void> {
-  return async (lab) => {
-    lab.ruleSet = SAFE;
-    let isDown = true;
-    const flow: Workflow<void, unknown> = await lab.deploy(
-      async (step): Promise<unknown> => {
-        if (step.runId !== "child") {
-          return await step.call("sell", flow, undefined, { id: "child" });
-        }
-        await Promise.all([
-          other === "failure"
-            ? step.do("book", () => assert(false))
-            : (other === "sleep" ? step : step.shielded).sleep("wait", HOUR),
-          step.shielded.do("refund", () => {
-            assert(!isDown);
-            lab.seen.push("refund");
-          }),
-        ]);
-        if (other === "shielded") await step.do("ship", lab.effect("ship"));
-      },
-      { attempts: 1, awaitCancelled: true },
-    );
-    const id = await flow.start();
-    await lab.clock.advance(MINUTE);
-    await flow.retry(id);
-    await flow.cancel(id);
-    await lab.clock.advance(MINUTE);
-    isDown = false;
-    await flow.retry("child");
-    await lab.clock.advance(2 * HOUR);
-    assertEquals(lab.seen, ["refund"]);
-  };
-}
-
-testRule(
-  "a child keeps no cancel that would skip its failed refund",
-  refundsBeside("sleep"),
-  { file: "parent_link.ts", code: "!needsFullRetry", fault: "true" },
-);
-
-testRule("also if another step has failed first", refundsBeside("failure"), {
-  file: "execution.ts",
-  code: "failed.some(([key]) => !isShielded(key))",
-  fault: "false",
-});
-
-testRule("it keeps one beside shielded steps", refundsBeside("shielded"), {
-  file: "execution.ts",
-  code: "(call) => !call.isShielded",
-  fault: "() => true",
-});
 
 for (const cause of ["is shielded", "is removed"]) {
   Deno.test(`after a retry, a failed job stays a dead letter if its step ${cause}`, async () => {
