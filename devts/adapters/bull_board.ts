@@ -263,6 +263,11 @@ export class JobsAdapter extends BaseAdapter {
     return unsupported("set the concurrency");
   }
 
+  /** Rejects. Only newer versions of the board have this method. */
+  createJobScheduler(): Promise<never> {
+    return unsupported("add a schedule");
+  }
+
   /** Rejects. The board shows no button for it. */
   override updateJobScheduler(): Promise<never> {
     return unsupported("change a schedule");
