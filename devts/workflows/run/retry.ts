@@ -1,7 +1,15 @@
 /** Changes the rows of a failed or blocked run, so that its next execution goes on. */
 import { quoted } from "@devts/node/internal";
+import { loneRetryNote, parentOf } from "../../work/children.ts";
 import { roundAfter } from "../execution/children.ts";
-import { hasFailed, RETRIED, STEP, type StepRow, titleOf } from "../rows.ts";
+import {
+  hasFailed,
+  type Head,
+  RETRIED,
+  STEP,
+  type StepRow,
+  titleOf,
+} from "../rows.ts";
 import { noteEarlier } from "./earlier_children.ts";
 import type { StoredRun } from "./stored_run.ts";
 
@@ -20,6 +28,17 @@ export function leftToRetry(row: StepRow): StepRow {
     error: undefined,
     value: child.lateResult,
   };
+}
+
+/** Returns the warning for a failed child that is retried without its parent. It is empty for any other run. */
+export function loneRetryWarning(head: Head | undefined): string {
+  if (head?.state !== "failed" || !head.parent) return "";
+  const { parent, handling, isWithdrawn, isCancelling, needsFullRetry } = head;
+  return [
+    loneRetryNote(parentOf(parent.replyTo), handling),
+    isWithdrawn && !isCancelling && needsFullRetry &&
+    "its parent is cancelled, but all its steps continue: cancel it once its shielded steps have finished",
+  ].filter(Boolean).join("; ");
 }
 
 /** Marks a run as running, and adds `warning` to the note. Returns `null` unless the run is failed or blocked. */
