@@ -183,6 +183,16 @@ export class Advice {
     );
   }
 
+  /** Notes the shielded steps whose ends the function of a cancelled run has not awaited. */
+  cutOff([call, ...others]: readonly Call[]): void {
+    if (!call) return;
+    const [run, step] = [quoted(this.#run), quoted(call.name)];
+    const more = others.length > 0 ? ` and ${others.length} more` : "";
+    this.#context.scope.logger.warn(
+      `the run ${run} has ended after a cancel without awaiting the shielded step ${step}${more}. Check its history, and finish that work by hand. A cancel ends a Promise.all or race at once, so await shielded steps on their own, or with Promise.allSettled`,
+    );
+  }
+
   /** Warns of a habit of the function, unless another run has. */
   #warnOnce(habit: string, message: string): void {
     const line = `in the run ${quoted(this.#run)}, ${message}`;

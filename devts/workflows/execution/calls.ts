@@ -82,6 +82,11 @@ export function isDo(call: Call): call is DoCall {
   return call.request.kind === "do";
 }
 
+/** Returns true for a sleep or a wait that has lost a race. */
+export function isIdle(call: Call): boolean {
+  return !isDo(call) && !isChild(call) && call.interest.hasLost;
+}
+
 /** Returns the names of the messages that a step takes. */
 export function messageNamesOf({ name, request }: Call): readonly string[] {
   return request.kind === "waitFor" ? request.names ?? [name] : [];

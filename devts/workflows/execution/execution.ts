@@ -34,7 +34,7 @@ import type { WorkflowContext } from "../run/context.ts";
 import type { RunError } from "../types.ts";
 import { Advice, SUCCESSOR } from "./advice.ts";
 import { Attempts } from "./attempts.ts";
-import { type Call, isChild, isDo } from "./calls.ts";
+import { type Call, isChild, isDo, isIdle } from "./calls.ts";
 import { Children } from "./children.ts";
 import type { ExecutedRun, Outcome } from "./executed_run.ts";
 import { Invocation, ONLY_STEPS } from "./invocation.ts";
@@ -182,6 +182,7 @@ export class Execution {
       if (this.#role !== "owner") return { name: "dropped" };
       this.#journal.save();
       const next = this.#round();
+      if (next.name === "end") this.#checkCutOff(next.outcome);
       if (next.name === "pause") await this.#pause(next.until);
       else if (next.name !== "again") return next;
     }
@@ -392,6 +393,18 @@ export class Execution {
     if (this.hasFailed) return { name: "again" };
     if (!this.#staysCancelled) return { name: "end", outcome };
     return { name: "end", outcome: { state: "cancelled" } };
+  }
+
+  /** Reports the shielded steps that a run leaves behind after a cancel. A failed run keeps them for its retry. */
+  #checkCutOff({ error }: Outcome): void {
+    if (error || !this.#journal.hasCancelled) return;
+    // After a throw, even a step that has succeeded may have had a successor.
+    const hasThrown = this.#state.name === "aborted";
+    this.#advice.cutOff(
+      this.#journal.unsettled.filter((call) =>
+        call.isShielded && !isIdle(call) && (hasThrown || !call.row?.value)
+      ),
+    );
   }
 
   /** Decides how a run waits that has done all it can until a time. */

@@ -21,6 +21,7 @@ import {
   CANCELLED,
   isChild,
   isDo,
+  isIdle,
   messageNameFor,
 } from "./calls.ts";
 import type { Children } from "./children.ts";
@@ -63,9 +64,8 @@ export class Scheduler {
   get isShielded(): boolean {
     let hasShielded = false;
     for (const call of this.#parts.journal.open) {
-      const isIdle = !isDo(call) && !isChild(call) && call.interest.hasLost;
       if (call.isShielded) hasShielded = true;
-      else if (!isIdle) return false;
+      else if (!isIdle(call)) return false;
     }
     return hasShielded;
   }

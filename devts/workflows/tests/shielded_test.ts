@@ -157,3 +157,85 @@ Deno.test("a shielded step goes on if a cancel comes after the return", async ()
     "refund",
   ]]);
 });
+
+/** Cancels a run after the first attempt of its refund has failed. Returns the warnings about that refund. */
+async function cancelBeside(
+  lab: Lab,
+  kind: Exclude<Kind, "method">,
+  form: Form,
+): Promise<string[]> {
+  const later = { attempts: 2, backoff: 10 * MINUTE };
+  function refund({ attempt }: { readonly attempt: number }): void {
+    assert(attempt > 1);
+    lab.seen.push("refund");
+  }
+  const flow = await lab.deploy(async (step, _, controls) => {
+    const refunds = {
+      do: () => step.shielded.do("refund", later, refund),
+      job: () => step.shielded.call("refund", queue, undefined),
+    };
+    await form(step, refunds[kind], controls);
+  });
+  const queue = lab.use("queue", jobs<undefined, void>(later));
+  queue.work((_, context) => refund(context));
+  const id = await flow.start(undefined, { id: "order" });
+  await lab.clock.advance(MINUTE);
+  assert(await flow.cancel(id));
+  await lab.clock.advance(HOUR);
+  assert((await flow.get(id))?.ended);
+  return lab.log.of("warn").filter((line) => line.includes("shielded step"));
+}
+
+const beside: Form = (step, refund) =>
+  Promise.all([step.sleep("wait", DAY), refund()]);
+
+function warnsOf(kind: Exclude<Kind, "method">, form: Form): Scenario {
+  return async (lab) => {
+    const warnings = await cancelBeside(lab, kind, form);
+    assertEquals([lab.seen, warnings.length], [[], 1]);
+    assertMatch(warnings.join(), /run "order" .* shielded step "refund"\./);
+  };
+}
+
+testRule("the log names a refund that a cancel drops", warnsOf("do", beside), {
+  file: "execution.ts",
+  code: "this.#checkCutOff(next.outcome)",
+  fault: "{}",
+});
+
+Deno.test("it does so for a job, also if the function catches the cancel", async () => {
+  await using lab = new Lab();
+  await warnsOf("job", async (...parts) => {
+    await Promise.resolve(beside(...parts)).catch(() => {});
+  })(lab);
+});
+
+for (const kind of ["do", "job"] as const) {
+  Deno.test(`Promise.allSettled lets the refund finish, without a warning: a ${kind}`, async () => {
+    await using lab = new Lab();
+    lab.ruleSet = SAFE;
+    const warnings = await cancelBeside(
+      lab,
+      kind,
+      (step, refund) => Promise.allSettled([step.sleep("wait", DAY), refund()]),
+    );
+    assertEquals([lab.seen, warnings], [["refund"], []]);
+  });
+}
+
+testRule(
+  "the deadline of a refund causes no warning",
+  async (lab) => {
+    lab.ruleSet = SAFE;
+    const warnings = await cancelBeside(
+      lab,
+      "do",
+      (step, refund, { race }) =>
+        step.sleep("wait", DAY).finally(() =>
+          race({ late: step.shielded.sleep("deadline", DAY), done: refund() })
+        ),
+    );
+    assertEquals([lab.seen, warnings], [["refund"], []]);
+  },
+  { file: "execution.ts", code: "!isIdle(call)", fault: "true" },
+);
