@@ -56,11 +56,11 @@ export interface NodeOptions {
   readonly cluster: string;
   /**
    * Chooses safer defaults for some options of the node's features: see `docs/reference/defaults.md`. Pass `"1.0"` in
-   * a new application. An explicit option wins. Later releases may add values.
+   * a new application. An explicit option wins. Later releases may add values. An object is ignored, with a warning.
    *
    * @default {none: each option has its original default}
    */
-  readonly defaults?: "1.0" | undefined;
+  readonly defaults?: "1.0" | object | undefined;
   /**
    * Id of the node, unique in the cluster: 1 to 64 printable ASCII characters other than
    * spaces. Use the same id after a restart, so that others recognize the node.
@@ -353,6 +353,15 @@ function warnOfUnused(options: NodeOptions, logger: Logger): void {
   );
 }
 
+/** Returns the option `defaults`. An application that passes all its settings may have an object with that name. */
+function defaultsOf(
+  { defaults }: NodeOptions,
+  logger: Logger,
+): "1.0" | undefined {
+  if (typeof defaults !== "object" || defaults === null) return defaults;
+  warnWithLine(logger, 'an object has no effect as `defaults`: pass "1.0"');
+}
+
 /** Returns true if the program has passed `undefined` as the only protection of the node. */
 function lacksSecret(options: NodeOptions): boolean {
   const { secret, identity } = options;
@@ -423,7 +432,7 @@ export function compose(
     storage: options.storage,
     voters: options.voters,
     acceptLoss: options.acceptLoss,
-    defaults: options.defaults,
+    defaults: defaultsOf(options, logger),
     heapReserve: options.heapReserve,
     limits,
     slowLink: options.slowLink ?? "drop-newest",
