@@ -160,10 +160,13 @@ export const defineJobs: DefineJobs<unknown>["jobs"] = <D extends Definition>(
     doneOnReturn = false,
     runTimeout = 600_000,
     schema,
-    onFailed,
+    onFailed: given,
     schedules = {},
     ...others
   } = options;
+  // An object of a class may have a method with that name, which takes an error.
+  const isMethod = given?.length && !Object.hasOwn(options, "onFailed");
+  const onFailed = isMethod ? undefined : given;
   checkCount(`Cannot define "${name}": perNode`, perNode, 1);
   checkSchema(`Cannot define "${name}": `, schema);
   checkSchedules(`Cannot define "${name}": `, schedules);

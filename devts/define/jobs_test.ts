@@ -238,6 +238,20 @@ Deno.test("the log reports a failure that the queue of onFailed refuses", async 
   assert(log.of("error").some((line) => line.includes("onFailed gets no job")));
 });
 
+Deno.test("a method onFailed that takes an error is not the option", async () => {
+  class Policy {
+    readonly attempts = 1;
+    onFailed(error: Error): string {
+      return error.message;
+    }
+  }
+  const policy: { readonly attempts: number } = new Policy();
+  await using node = newNode();
+  const app = mount(node, { mails: define.jobs("mails", () => 7, policy) });
+  await node.start();
+  assertEquals(await app.mails.result(await app.mails.add(undefined)), 7);
+});
+
 Deno.test("mistakes in these options throw before the node starts", async () => {
   const [missing, news] = [define.jobs("missing", fail), define.topic("news")];
   let queue: object;
