@@ -58,20 +58,14 @@ export function handleEarlier(run: StoredRun, given: Verdict): void {
 export function cancelEarlier(run: StoredRun, key: string): ChildRow | null {
   const row = run.store.get<EarlierRow>(EARLIER + key);
   if (!row || !isLeft(run, key, row) || row.child.isShielded) return null;
-  const { awaitsCancelled } = run.context;
   const child = { ...row.child, cancelledBy: "run" } as const;
   const verdict = child.kind === "run" ? "unhandled" : "handled";
   run.store.set(EARLIER + key, { ...row, child, verdict });
   if (row.verdict === "pending") {
     sendRequest(run, key, child, verdict, { keepUntil: row.keepUntil });
   }
-  if (!row.child.cancelledBy) {
-    if (awaitsCancelled) sendCancel(run, key, child, "run");
-    else if (child.kind === "run") {
-      sendRequest(run, key, child, "cancel", { ifFailed: true });
-    }
-  }
-  if (!awaitsCancelled) return null;
+  if (!run.context.awaitsCancelled) return null;
+  if (!row.child.cancelledBy) sendCancel(run, key, child, "run");
   // One that has ended answers no cancel.
   sendRequest(run, key, child, "ask");
   return child;

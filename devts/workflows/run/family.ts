@@ -162,7 +162,8 @@ export class Family {
     const { askAt, hasFailedChild } = run.head ?? {};
     if (askAt === undefined && !hasFailedChild) return;
     const sparesShielded = mayCompensate || ifFailed;
-    for (const [key, { child }] of earlierOf(run)) {
+    const earlier = run.context.awaitsCancelled ? earlierOf(run) : [];
+    for (const [key, { child }] of earlier) {
       if (mayCompensate) cancelEarlier(run, key);
       else if (child.kind === "run" && !(sparesShielded && child.isShielded)) {
         sendRequest(run, key, child, "cancel", { ifFailed: true });

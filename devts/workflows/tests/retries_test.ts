@@ -45,7 +45,10 @@ testRule(
 );
 
 /** Retries a run whose child has failed with an open job, and ends it without the child. */
-function forgets(end: "cancel" | "return"): (lab: Lab) => Promise<void> {
+function forgets(
+  end: "cancel" | "return",
+  awaitCancelled = true,
+): (lab: Lab) => Promise<void> {
   return async (lab) => {
     lab.ruleSet = SAFE;
     let isRetried = false;
@@ -65,6 +68,7 @@ function forgets(end: "cancel" | "return"): (lab: Lab) => Promise<void> {
           step.shielded.sleep("refund", 2 * HOUR)
         );
       },
+      { awaitCancelled },
     );
     const queue = queueOf(lab, (data) => data === "mail");
     const id = await flow.start();
@@ -73,8 +77,8 @@ function forgets(end: "cancel" | "return"): (lab: Lab) => Promise<void> {
     await flow.retry(id);
     if (end === "cancel") await flow.cancel(id);
     await lab.clock.advance(3 * HOUR);
-    assertEquals(lab.seen, []);
-    assertEquals(await queue.retryAll(), 0);
+    assertEquals(lab.seen, awaitCancelled ? [] : ["parcel"]);
+    if (awaitCancelled) assertEquals(await queue.retryAll(), 0);
   };
 }
 
@@ -90,8 +94,24 @@ testRule(
 
 testRule("so does the end of the run", forgets("return"), {
   file: "family.ts",
-  code: "of earlierOf(run)",
-  fault: "of []",
+  code: "? earlierOf(run)",
+  fault: "? []",
+});
+
+testRule(
+  "without awaitCancelled, the job of that child goes on after a cancel",
+  forgets("cancel", false),
+  {
+    file: "earlier_children.ts",
+    code: "!run.context.awaitsCancelled",
+    fault: "false",
+  },
+);
+
+testRule("it also goes on after the end of the run", forgets("return", false), {
+  file: "family.ts",
+  code: "run.context.awaitsCancelled ?",
+  fault: "true ?",
 });
 
 testRule(
@@ -216,6 +236,7 @@ async function shopOf(
 function retriesAfterCancel(
   awaitCancelled: boolean,
   expected: string[],
+  ids = ["parcel", "sale"],
 ): (lab: Lab) => Promise<void> {
   return async (lab) => {
     let isDown = true;
@@ -223,7 +244,7 @@ function retriesAfterCancel(
     isDown = false;
     await flow.retry("order");
     await flow.cancel("order");
-    for (const id of ["parcel", "sale"]) {
+    for (const id of ids) {
       await lab.clock.advance(2 * HOUR);
       assertEquals((await flow.get(id))?.handling, undefined);
       assert(await flow.retry(id, { restart: false }));
@@ -245,7 +266,7 @@ testRule(
 
 testRule(
   "without it, its retry goes on with the work",
-  retriesAfterCancel(false, ["undo order", "ship"]),
+  retriesAfterCancel(false, ["undo order", "ship"], ["sale"]),
   {
     file: "parent_link.ts",
     code: "this.#run.context.awaitsCancelled && !isHandled",

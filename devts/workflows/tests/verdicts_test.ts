@@ -307,8 +307,14 @@ Deno.test("a failed job is an orphan if an ancestor is removed while its run goe
   assertEquals(await payments.retryAll({ includeOrphans: true }), 1);
 });
 
-for (const ruleSet of [SAFE, LENIENT]) {
-  Deno.test(`a cancel handles the failures of unshielded jobs only if it lasts: ${ruleSet.cancelLasts}`, async () => {
+for (
+  const [ruleSet, awaitCancelled, expected] of [
+    [SAFE, true, "handled"],
+    [SAFE, false, undefined],
+    [LENIENT, true, undefined],
+  ] as const
+) {
+  Deno.test(`a cancel handles the failures of unshielded jobs only if it lasts (${ruleSet.cancelLasts}), with awaitCancelled (${awaitCancelled})`, async () => {
     await using lab = new Lab();
     lab.ruleSet = ruleSet;
     const flow: Workflow<void, void> = await lab.deploy(
@@ -325,6 +331,7 @@ for (const ruleSet of [SAFE, LENIENT]) {
         ]);
         await charge;
       },
+      { awaitCancelled },
     );
     const payments = lab.use("payments", jobs<string, void>({ attempts: 1 }));
     payments.work(decline);
@@ -341,7 +348,7 @@ for (const ruleSet of [SAFE, LENIENT]) {
       Object.fromEntries(failed.map(({ data, handling }) => [data, handling])),
       {
         refund: undefined,
-        charge: ruleSet.cancelLasts ? "handled" : undefined,
+        charge: expected,
       },
     );
   });
