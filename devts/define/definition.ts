@@ -7,7 +7,6 @@ import {
   quoted,
 } from "@devts/node/internal";
 import type { FailureQueue } from "../jobs/options.ts";
-import { checkNumber } from "../work/attempts/checks.ts";
 import type { Definition } from "./types.ts";
 
 /** A function that takes definitions. */
@@ -114,10 +113,7 @@ export function partsOf<Handle>(definition: Definition<Handle>): Parts<Handle> {
   return propertiesOf(definition)[PARTS] as Parts<Handle>;
 }
 
-/**
- * @throws {TypeError} If the name of a definition is no string, or an option does not exist.
- * @throws {RangeError} If `jitter` is out of its range. Outside of definitions, that only causes a warning.
- */
+/** @throws {TypeError} If the name of a definition is no string, or an option does not exist. */
 export function checkDefinition(
   name: unknown,
   options: unknown,
@@ -129,8 +125,6 @@ export function checkDefinition(
     );
   }
   checkOptionNames(`Cannot define "${name}"`, options, names);
-  const { jitter = 0 } = "jitter" in names ? propertiesOf(options) : {};
-  checkNumber(`Cannot define "${name}": jitter`, jitter, 0, 1);
 }
 
 /** @throws {TypeError} If the code of a definition is no function. `what` names it. */

@@ -25,7 +25,7 @@ export function sharedOptions(
 ): SharedOptions {
   const rules = {
     ...plain,
-    jitter: plain.jitter || null,
+    backoffJitter: plain.backoffJitter || null,
     awaitCancelled: plain.awaitCancelled || null,
     schema: schema ? "set" : null,
     onFailed: onFailed ? quoted(onFailed.name) : null,

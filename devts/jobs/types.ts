@@ -84,7 +84,7 @@ export interface JobsOptions extends ObjectsOptions {
    *
    * @default {0.5 if the node has `defaults: "1.0"`, otherwise 0}
    */
-  readonly jitter?: number;
+  readonly backoffJitter?: number;
   /**
    * If `true`, a step learns that its running job was cancelled or removed only once the handler has stopped, or after
    * `lease`. Its compensation then comes after the work.

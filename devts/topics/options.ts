@@ -80,7 +80,7 @@ export const CONSUME_OPTIONS: OptionNames<ConsumeOptions> = {
   concurrency: true,
   attempts: true,
   backoff: true,
-  jitter: true,
+  backoffJitter: true,
   runTimeout: true,
   doneOnReturn: true,
 };
@@ -166,7 +166,7 @@ export function workerRulesOf(
     batchSize,
     attempts,
     backoff,
-    jitter: jitterOf(options.jitter),
+    backoffJitter: jitterOf(what, options),
     runTimeout,
     doneOnReturn,
   };

@@ -221,7 +221,7 @@ export interface ConsumeOptions {
    *
    * @default {0.5 if the node has `defaults: "1.0"`, otherwise 0}
    */
-  readonly jitter?: number;
+  readonly backoffJitter?: number;
   /**
    * Time after which an attempt fails and its signal aborts, in ms, or `Infinity`.
    *

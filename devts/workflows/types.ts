@@ -46,7 +46,7 @@ export interface WorkflowOptions extends StepOptions, ObjectsOptions {
    *
    * @default {0.5 if the node has `defaults: "1.0"`, otherwise 0}
    */
-  readonly jitter?: number;
+  readonly backoffJitter?: number;
   /**
    * Maximum number of steps of one run that execute at the same time.
    *
@@ -80,8 +80,8 @@ export interface WorkflowOptions extends StepOptions, ObjectsOptions {
    */
   readonly keepFailedChildren?: boolean;
   /**
-   * If `true`, a cancel right after a `retry` also cancels and awaits the children that you have retried individually.
-   * And a failed child run of `define.workflow` keeps the cancel of its parent, so that its retry only compensates.
+   * If `true`, a cancel also reaches the children that had failed before a `retry`. In `define.workflow`, it lasts beyond
+   * a failure: a failed child run only compensates when it is retried, and failed jobs become `"handled"`.
    *
    * @default {true if the node has `defaults: "1.0"`, otherwise false}
    */

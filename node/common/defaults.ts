@@ -29,7 +29,7 @@ export interface OptionDefaults {
   /** An option of `gateway`. */
   readonly partialFind: boolean;
   /** An option of queues, consumers and workflows. */
-  readonly jitter: number;
+  readonly backoffJitter: number;
   /** An option of queues and workflows. */
   readonly awaitCancelled: boolean;
   /** An option of a queue's `retryAll`. */
@@ -51,7 +51,7 @@ const ORIGINAL: OptionDefaults = {
   heapReserve: 192 * 2 ** 20,
   allowLabelErrors: true,
   partialFind: false,
-  jitter: 0,
+  backoffJitter: 0,
   awaitCancelled: false,
   includeOrphans: true,
   allowIgnoredFilters: true,
@@ -69,7 +69,7 @@ const V1_0: OptionDefaults = {
   heapReserve: "auto",
   allowLabelErrors: false,
   partialFind: true,
-  jitter: 0.5,
+  backoffJitter: 0.5,
   awaitCancelled: true,
   includeOrphans: false,
   allowIgnoredFilters: false,

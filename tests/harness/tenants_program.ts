@@ -25,7 +25,7 @@ const mails = define.jobs("mails", (text: string, { group }) => {
   ...version === "new" && {
     perGroup: 1,
     ratePerGroup: { limit: 2, window: 3_600_000 },
-    jitter: 1,
+    backoffJitter: 1,
     awaitCancelled: true,
     schema: { "~standard": { version: 1, vendor: "test", validate } },
     onFailed: () => cleanup,

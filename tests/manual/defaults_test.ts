@@ -8,7 +8,7 @@ import {
 } from "@std/assert";
 import { drizzle } from "drizzle-orm/node-postgres";
 import pg from "pg";
-import { createNode, type Node, type NodeOptions } from "@devts/devts";
+import { createNode, type Node } from "@devts/devts";
 import { define, DefinedObject, mount } from "@devts/devts/define";
 import { gateway } from "@devts/devts/gateway";
 import { inspect } from "@devts/devts/inspect";
@@ -28,7 +28,7 @@ import type { OptionDefaults } from "@devts/node/internal";
 import { Log } from "../../node/tests/_support.ts";
 import { TEST_CONFIG } from "../../tools/members.ts";
 
-type Defaults = NodeOptions["defaults"];
+type Defaults = "1.0" | undefined;
 
 /** Runs an application, and returns the value of the option that its behaviour shows. */
 type Probes = {
@@ -53,7 +53,7 @@ const TABLE = {
   heapReserve: [RESERVE, "auto"],
   allowLabelErrors: [true, false],
   partialFind: [false, true],
-  jitter: [0, 0.5],
+  backoffJitter: [0, 0.5],
   awaitCancelled: [false, true],
   includeOrphans: [true, false],
   allowIgnoredFilters: [true, false],
@@ -376,7 +376,7 @@ const PROBES: Probes = {
     return handlers === 2 ? "handler" : "function";
   },
 
-  async jitter(defaults, options) {
+  async backoffJitter(defaults, options) {
     using clock = testClock();
     await using node = newNode(defaults);
     const times = new Map<string, number>();
@@ -585,6 +585,13 @@ Deno.test("an unknown value of defaults throws", () => {
       'the string "1.0"',
     );
   }
+});
+
+Deno.test("settings of the application with an object as defaults only cause a warning", async () => {
+  const log = new Log();
+  const settings = { cluster: "shop", defaults: { locale: "en" } };
+  await using _node = createNode({ ...settings, logger: log });
+  assertMatch(log.of("warn").join(), /no effect as `defaults`/);
 });
 
 Deno.test("a heapReserve in the wrong unit is refused", () => {

@@ -13,7 +13,7 @@ const ROOTS = { old: await sharedCheckoutOf(PREVIOUS), new: ROOT };
 const OPTIONS = [
   "perGroup",
   "ratePerGroup",
-  "jitter",
+  "backoffJitter",
   "awaitCancelled",
   "schema",
   "onFailed",

@@ -1,6 +1,4 @@
 /** Decides whether and when a handler that has thrown runs again. */
-import type { Logger } from "@devts/node";
-import { warnWithLine } from "@devts/node/internal";
 import { checkNumber, MAX_DELAY } from "./checks.ts";
 import { PermanentError, RetryLater } from "./errors.ts";
 
@@ -16,7 +14,7 @@ export interface RetryRules {
   /** Pause before the second attempt, in ms. */
   readonly backoff: number;
   /** Fraction by which each pause grows at most, at random. */
-  readonly jitter?: number | undefined;
+  readonly backoffJitter?: number | undefined;
   /** Time limit of an attempt, in ms. */
   readonly runTimeout: number;
 }
@@ -46,7 +44,7 @@ export function verdictOf(error: unknown): Verdict {
 
 /** Returns what follows an attempt that has thrown. `before` is the number of earlier attempts that count. */
 export function retryAfter(
-  { attempts: max, backoff, jitter = 0 }: Omit<RetryRules, "runTimeout">,
+  { attempts: max, backoff, backoffJitter = 0 }: Omit<RetryRules, "runTimeout">,
   before: number,
   { isPermanent, retryIn }: Verdict,
   random: () => number,
@@ -58,21 +56,8 @@ export function retryAfter(
   // The exponent is limited, as 0 times infinity is no number.
   const doubled = backoff * 2 ** Math.min(before, 32);
   const delay = retryIn ?? Math.min(doubled, Math.max(backoff, MAX_BACKOFF));
-  if (jitter === 0 || retryIn !== undefined) return { attempts, delay };
-  return { attempts, delay: Math.ceil(delay * (1 + jitter * random())) };
-}
-
-/** Returns the option `jitter` if it is valid. Settings that a program shares with other libraries may have any value there. */
-export function jitterOf(jitter: unknown): number | undefined {
-  return typeof jitter === "number" && jitter >= 0 && jitter <= 1
-    ? jitter
-    : undefined;
-}
-
-/** Warns if the option `jitter` is ignored. */
-export function warnOfJitter(logger: Logger, jitter: unknown): void {
-  if (jitter === jitterOf(jitter)) return;
-  warnWithLine(logger, "`jitter` has no effect: pass a number from 0 to 1");
+  if (backoffJitter === 0 || retryIn !== undefined) return { attempts, delay };
+  return { attempts, delay: Math.ceil(delay * (1 + backoffJitter * random())) };
 }
 
 /**
@@ -96,4 +81,19 @@ export function checkRetryOptions(
 /** @throws {RangeError} If a value is no time limit. */
 export function checkRunTimeout(what: string, time: unknown): void {
   if (time !== Infinity) checkNumber(what, time, 1, MAX_TIMER, " of ms");
+}
+
+/**
+ * Returns the option `backoffJitter`.
+ *
+ * @throws {RangeError} If it is out of its range.
+ */
+export function jitterOf(
+  what: string,
+  { backoffJitter }: { readonly backoffJitter?: number | undefined },
+): number | undefined {
+  if (backoffJitter !== undefined) {
+    checkNumber(`${what}backoffJitter`, backoffJitter, 0, 1);
+  }
+  return backoffJitter;
 }

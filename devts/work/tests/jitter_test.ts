@@ -2,16 +2,14 @@ import { assertEquals, assertThrows } from "@std/assert";
 import { define } from "../../define/mod.ts";
 import { jobs } from "../../jobs/mod.ts";
 import { topic } from "../../topics/mod.ts";
+import { workflow } from "../../workflows/mod.ts";
 import { Lab } from "../../workflows/tests/_lab.ts";
 
-/** Retry settings of other libraries. */
-const SHARED: readonly object[] = [true, "full", 100].map((jitter) => ({
-  backoff: 500,
-  jitter,
-}));
+const run = (): void => {};
 
-Deno.test("a foreign value of jitter warns, and leaves the backoff exact", async () => {
-  for (const settings of SHARED) {
+Deno.test("the retry settings of other libraries compile, and leave the backoff exact", async () => {
+  for (const jitter of [true, "full", 1, 100]) {
+    const settings = { backoff: 500, jitter };
     await using lab = new Lab();
     const seen = new Set<string>();
     const failOnce = (name: string): void => {
@@ -41,16 +39,25 @@ Deno.test("a foreign value of jitter warns, and leaves the backoff exact", async
   }
 });
 
-Deno.test("a definition refuses a foreign value of jitter", () => {
-  const run = (): void => {};
-  for (const settings of SHARED) {
-    for (
-      const make of [
-        () => define.jobs("mails", run, settings),
-        () => define.workflow("orders", run, settings),
-        () =>
-          define.consumer("reader", () => define.topic("news"), run, settings),
-      ]
-    ) assertThrows(make, RangeError, "jitter");
+Deno.test("a definition accepts an object of a class with such settings", () => {
+  class Policy {
+    readonly backoff = 500;
+    readonly jitter = 250;
+    readonly jitterMs = 250;
   }
+  assertEquals(define.workflow("orders", run, new Policy()).name, "orders");
+});
+
+Deno.test("backoffJitter must be a fraction", async () => {
+  await using lab = new Lab();
+  const settings = { backoffJitter: 100 };
+  await lab.deploy(run);
+  const news = lab.use("news", topic<string>());
+  for (
+    const make of [
+      () => jobs(settings),
+      () => workflow(run, settings),
+      () => news.consume("reader", run, settings),
+    ]
+  ) assertThrows(make, RangeError, "backoffJitter");
 });

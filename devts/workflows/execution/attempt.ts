@@ -233,7 +233,8 @@ export class Attempt {
       {
         attempts: options.attempts ?? rules.attempts,
         backoff: options.backoff ?? rules.backoff,
-        jitter: rules.jitter ?? internalsOf(scope).node.defaults.jitter,
+        backoffJitter: rules.backoffJitter ??
+          internalsOf(scope).node.defaults.backoffJitter,
       },
       this.#before,
       verdict,
