@@ -29,8 +29,8 @@ export class Gate {
   onAbandoned: (() => void) | null = null;
   /** Between the function's success and the commit: returns true if the running code is a wrapper of the transaction. */
   isWrapper: (() => boolean) | null = null;
-  /** Is called before a batch of Prisma, which runs outside of the transaction. It throws to refuse that. */
-  beforeBatch: (() => void) | null = null;
+  /** Is called before Prisma runs an operation of the function in another transaction. It throws to refuse that. */
+  beforeOutside: (() => void) | null = null;
   #onRollback: Set<() => void> | null = null;
 
   /** `true` if it admits no statement of the function any more. */

@@ -71,6 +71,8 @@ export interface PoolMethod {
   readonly pool?: object;
   /** Returns that object for a call that uses a pool, and otherwise `null`. The default returns `self`. */
   readonly poolOf?: (self: Properties, argument: unknown) => object | null;
+  /** Is called before the method, if the function behind this gate makes a call that does not use the pool. */
+  readonly check?: (argument: unknown, gate: Gate) => void;
   /** Is called before the method, if the call belongs to a transaction of `once`. */
   readonly beforeUse?: (self: Properties) => void;
 }

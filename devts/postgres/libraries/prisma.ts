@@ -25,6 +25,9 @@ const PG_SIZE = 10;
 /** Longest delay of a timer, in ms. */
 const NEVER = 2 ** 31 - 1;
 
+/** Prisma's id of the transaction behind each gate. Nested transactions share it. */
+const ids = new WeakMap<Gate, unknown>();
+
 export const PRISMA: Library = {
   owns: (value) => has(value, "$queryRawUnsafe") || has(value, "$transaction"),
   transactionOf: (value) =>
@@ -48,12 +51,14 @@ export const PRISMA: Library = {
     owner: _requestHandler,
     name: "request",
     poolOf: (self, request) => propertiesOf(request).transaction ? null : self,
+    check: checkTransaction,
   }),
   transact(database, body) {
     let taken: number | undefined;
     const view = withoutTimeout(database, (time) => taken = time);
     return invoke(view, "$transaction", (transaction: Properties) => {
       const gate = new Gate();
+      ids.set(gate, propertiesOf(Reflect.get(transaction, SCOPE)).txId);
       const limit = taken ?? NEVER;
       const expiry = new AbortController();
       // As in Prisma, this is real time, also in a test with a virtual clock.
@@ -76,6 +81,15 @@ export const PRISMA: Library = {
   },
   unwrap,
 };
+
+/** Reports a request of another transaction. An extension for row level security moves even those of `tx` into a batch. */
+function checkTransaction(request: unknown, gate: Gate): void {
+  const { kind, id } = at(propertiesOf(request), "transaction");
+  const own = ids.get(gate);
+  if (kind === "batch" || own !== undefined && id !== own) {
+    gate.beforeOutside?.();
+  }
+}
 
 /** Returns true if a nested transaction inside this one is still open. */
 function hasNested(transaction: Properties): boolean {
@@ -117,7 +131,7 @@ async function runCallback(
       if (name !== "$transaction" || typeof value !== "function") return value;
       return (work: unknown, ...options: unknown[]): unknown =>
         gate.pass(() => {
-          if (Array.isArray(work)) gate.beforeBatch?.();
+          if (Array.isArray(work)) gate.beforeOutside?.();
           const nested = typeof work !== "function"
             ? work
             : (inner: Properties, ...rest: unknown[]) =>

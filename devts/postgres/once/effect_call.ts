@@ -26,13 +26,13 @@ import {
 import {
   SLOW_BEGIN,
   SLOW_EXCLUSIVE,
-  warnOfBatch,
   warnOfBegin,
   warnOfCommit,
   warnOfConflicts,
   warnOfExclusive,
   warnOfInherited,
   warnOfLocks,
+  warnOfOutside,
   warnOfPool,
   warnOfReadOnly,
   warnOfRollback,
@@ -302,6 +302,11 @@ export class EffectCall {
     const request = this.#request;
     one.phase = "claiming";
     one.begun = begun;
+    // An extension of Prisma can also move the claim into another transaction.
+    begun.gate.beforeOutside = () => {
+      if (request.strict) throw otherTransactionError();
+      warnOfOutside(this.#context.node);
+    };
     const known = await this.#claim(one, begun);
     checkWhole(this.#context.sql, known);
     const seen = new Set(known.map(([id]) => id));
@@ -317,10 +322,6 @@ export class EffectCall {
     const isNew = this.#all.map((id) => left.delete(id));
     const { gate } = begun;
     gate.onAbandoned = () => abandon(this.#context.node, gate);
-    gate.beforeBatch = () => {
-      if (request.strict) throw batchError();
-      warnOfBatch(this.#context.node);
-    };
     const before = gate.admitted;
     const returns = Promise.withResolvers<boolean>();
     one.returns = returns.promise;
@@ -621,9 +622,9 @@ export class EffectCall {
   }
 }
 
-function batchError(): TypeError {
+function otherTransactionError(): TypeError {
   return new TypeError(
-    "Cannot use tx.$transaction([...]) inside once(): Prisma would commit that array by itself, and again in each attempt. Pass a function instead, or await each operation",
+    "Cannot use db.$transaction() or tx.$transaction([...]) inside once(): Prisma would commit that by itself, and again in each attempt. Pass a function to tx.$transaction(), or await each operation on tx. If an extension for row level security makes that call, give once() the client without it, and run set_config on tx",
   );
 }
 

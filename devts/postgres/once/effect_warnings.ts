@@ -96,11 +96,11 @@ export function warnOfReadOnly(node: BackendContext): void {
   );
 }
 
-export function warnOfBatch(node: BackendContext): void {
+export function warnOfOutside(node: BackendContext): void {
   warn(
     node,
-    "batch",
-    "the function of once() has called tx.$transaction([...]). Prisma commits that array by itself, so a retry repeats its writes. Pass a function instead, or await each operation",
+    "outside",
+    "the function of once() has called db.$transaction() or tx.$transaction([...]). Prisma commits that by itself, so a retry repeats its writes. Pass a function to tx.$transaction(), or await each operation on tx. If an extension for row level security makes that call, give once() the client without it, and run set_config on tx",
   );
 }
 

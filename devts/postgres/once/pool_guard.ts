@@ -6,9 +6,11 @@
 import {
   inSection,
   isInSection,
+  originOfSection,
   type Properties,
   propertiesOf,
 } from "@devts/node/internal";
+import { Gate } from "../libraries/gate.ts";
 import type { PoolMethod } from "../libraries/library.ts";
 
 /** The objects with a wrapped method. */
@@ -38,7 +40,7 @@ export function withoutPool<T>(
 
 /** Wraps a method, and returns its object; `null` if that lacks the method. */
 function guard(
-  { owner, name, poolOf = (self) => self, beforeUse }: PoolMethod,
+  { owner, name, poolOf = (self) => self, check, beforeUse }: PoolMethod,
 ): object | null {
   const own = propertiesOf(owner);
   const method = own[name];
@@ -54,6 +56,10 @@ function guard(
         throw new TypeError(
           "Cannot use the pool inside once(): the statement would run outside of its transaction, and again in each attempt. Use the transaction that the function gets, or move the statement before once()",
         );
+      }
+      if (check && isInSection(own)) {
+        const gate = originOfSection();
+        if (gate instanceof Gate) check(args[0], gate);
       }
       if (pool && beforeUse && isInSection(TRANSACTING)) beforeUse(this);
       return method.apply(this, args);

@@ -403,7 +403,66 @@ Deno.test({
       await assertRejects(() => sell(true), TypeError, "Pass a function");
       assertEquals(await trial.sold(), "");
       await sell(false);
-      assertMatch(trial.warnings.join(), /commits that array by itself/);
+      assertMatch(trial.warnings.join(), /commits that by itself/);
+      await trial.sql("delete from sales");
+    });
+
+    await test.step("another transaction of Prisma, as for row level security, is refused with strict, and otherwise warns", async () => {
+      const prisma = stack.adopt(prismaClient(url), (one) => one.$disconnect());
+      async function withTenant<A, R>(
+        { args, query }: { args: A; query(args: A): R },
+      ): Promise<unknown> {
+        const [, result] = await prisma.$transaction([
+          prisma.$executeRaw`select set_config('app.tenant', 'ada', true)`,
+          query(args),
+        ]);
+        return result;
+      }
+      const secured = prisma.$extends({
+        query: { $executeRawUnsafe: withTenant },
+      });
+      const sell = (tx: PrismaTransaction): Promise<unknown> =>
+        tx.$executeRawUnsafe(SELL);
+      const handlers: ((once: Once, strict: boolean) => unknown)[] = [
+        (once, strict) =>
+          once(secured, (tx) => tx.$executeRawUnsafe(SELL), { strict }),
+        (once, strict) =>
+          once(prisma, () => prisma.$transaction(sell), { strict }),
+      ];
+      for (const handler of handlers) {
+        // A node logs this warning only once a minute.
+        await using own = new AsyncDisposableStack();
+        const fresh = own.adopt(
+          await Trial.start(trial.setup),
+          (one) => one.close(),
+        );
+        const { result } = fresh.job((once) => handler(once, true));
+        await assertRejects(() => result, TypeError, "row level security");
+        assertEquals(await fresh.sold(), "");
+        await fresh.job((once) => handler(once, false)).result;
+        assertMatch(fresh.warnings.join(), /commits that by itself/);
+        assertEquals(await fresh.sold(), "a");
+        await fresh.reset();
+      }
+
+      // This extension also gets the statements of devts, and would commit the receipt before the work.
+      const all = prisma.$extends({ query: { $allOperations: withTenant } });
+      const { result } = trial.job((once) =>
+        once(all, () => {}, { strict: true })
+      );
+      await assertRejects(() => result, TypeError, "row level security");
+
+      // Neither a nested transaction nor one of other code is refused.
+      const inside = Promise.withResolvers<void>();
+      const beside = inside.promise.then(() => all.$queryRaw`select 1`);
+      await trial.job((once) =>
+        once(prisma, async (tx) => {
+          inside.resolve();
+          await beside;
+          await tx.$transaction(sell);
+        }, { strict: true })
+      ).result;
+      assertEquals(await trial.sold(), "a");
       await trial.sql("delete from sales");
     });
 
