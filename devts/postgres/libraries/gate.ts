@@ -31,6 +31,8 @@ export class Gate {
   isWrapper: (() => boolean) | null = null;
   /** Is called before Prisma runs an operation of the function in another transaction. It throws to refuse that. */
   beforeOutside: (() => void) | null = null;
+  /** Is called when the function begins another transaction of postgres.js 4, which devts cannot refuse. */
+  onBegin: (() => void) | null = null;
   #onRollback: Set<() => void> | null = null;
 
   /** `true` if it admits no statement of the function any more. */

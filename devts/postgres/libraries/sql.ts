@@ -1,5 +1,7 @@
 /** The adapter of postgres.js, and of `Bun.SQL`, which has the same interface. */
+import { channel } from "node:diagnostics_channel";
 import {
+  originOfSection,
   outsideSections,
   type Properties,
   propertiesOf,
@@ -19,6 +21,8 @@ const AWAITING: readonly unknown[] = ["then", "catch", "finally"];
 const SENDING: readonly unknown[] = [...AWAITING, "execute", "forEach", "run"];
 /** The methods that send it later, through `this`. */
 const STREAMING: readonly unknown[] = ["cursor", "readable", "writable"];
+/** Version 4 announces each `begin` of a pool here, in the async context of its caller. */
+const BEGINS = channel("tracing:postgres:transaction:start");
 
 export const SQL: Library = {
   owns: (value) => has(value, "unsafe"),
@@ -129,19 +133,32 @@ export class HeldSql {
   run(sql: Properties, body: Body): Promise<void> {
     const gate = this.#gate = new Gate();
     const send = queryBy(sql, "unsafe");
+    const unwatch = watchBegins(sql, gate);
     return body({
       given: gated(sql, gate),
       gate,
       isPipelined: true,
       query: (...args) =>
         this.#isReleased ? Promise.reject(endedError()) : send(...args),
-    }).finally(() => this.#isReleased && never());
+    }).finally(unwatch).finally(() => this.#isReleased && never());
   }
 
   release(): void {
     this.#isReleased = true;
     this.#gate.close("rollback");
   }
+}
+
+/** Reports each transaction that the function begins in the same database, until the result is called. */
+function watchBegins(sql: Properties, gate: Gate): () => void {
+  function onBegin(message: unknown): void {
+    if (originOfSection() !== gate) return;
+    const query = propertiesOf(invoke(sql, "unsafe", ""));
+    const { database } = at(query, "handler", "options");
+    if (propertiesOf(message).database === database) gate.onBegin?.();
+  }
+  BEGINS.subscribe(onBegin);
+  return () => BEGINS.unsubscribe(onBegin);
 }
 
 function never(): Promise<never> {

@@ -36,6 +36,7 @@ import {
   warnOfPool,
   warnOfReadOnly,
   warnOfRollback,
+  warnOfSecondBegin,
   warnOfSilence,
   warnOfSize,
   warnOfSubclass,
@@ -322,6 +323,7 @@ export class EffectCall {
     const isNew = this.#all.map((id) => left.delete(id));
     const { gate } = begun;
     gate.onAbandoned = () => abandon(this.#context.node, gate);
+    gate.onBegin = () => warnOfSecondBegin(this.#context.node);
     const before = gate.admitted;
     const returns = Promise.withResolvers<boolean>();
     one.returns = returns.promise;

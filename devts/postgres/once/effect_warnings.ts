@@ -104,6 +104,14 @@ export function warnOfOutside(node: BackendContext): void {
   );
 }
 
+export function warnOfSecondBegin(node: BackendContext): void {
+  warn(
+    node,
+    "second begin",
+    "the function of once() has called db.begin(). That transaction commits by itself, so a retry repeats its writes. Use tx.savepoint() instead, or move the call before once()",
+  );
+}
+
 export function warnOfCommit(node: BackendContext): void {
   warn(
     node,

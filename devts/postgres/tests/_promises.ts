@@ -440,6 +440,29 @@ const SCENARIOS: Readonly<Record<string, Scenario>> = {
       );
     },
   },
+  "a begin on the pool is refused, or causes a warning": {
+    only: /^postgres.js$/,
+    sold: "",
+    async run(trial) {
+      const { database } = trial.library;
+      assert(typeof database === "function");
+      const begin = (): Promise<unknown> =>
+        Reflect.get(database, "begin")(() => {});
+      const hasWarned = (): boolean => /db\.begin/.test(trial.warnings.join());
+      const inside = Promise.withResolvers<void>();
+      const beside = inside.promise.then(begin);
+      await trial.call(async (tx) => {
+        inside.resolve();
+        await beside;
+        await tx.savepoint(async () => {});
+      }).result;
+      assert(!hasWarned());
+      await trial.call(begin).result.then(
+        () => assert(hasWarned()),
+        (error) => assert.match(String(error), /Cannot use the pool/),
+      );
+    },
+  },
   "a hidden pool warns of a burst, and gives the application one of the next connections":
     {
       only: HIDDEN,
