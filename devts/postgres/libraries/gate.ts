@@ -33,6 +33,8 @@ export class Gate {
   beforeOutside: (() => void) | null = null;
   /** Is called when the function begins another transaction of postgres.js 4, which devts cannot refuse. */
   onBegin: (() => void) | null = null;
+  /** Is called when the function starts a statement of Knex after it has returned. */
+  onLate: (() => void) | null = null;
   #onRollback: Set<() => void> | null = null;
 
   /** `true` if it admits no statement of the function any more. */

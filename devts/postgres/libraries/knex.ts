@@ -1,6 +1,7 @@
 /** The adapter of Knex. */
 import { nextTick } from "node:process";
 import { type Properties, propertiesOf } from "@devts/node/internal";
+import type { Gate } from "./gate.ts";
 import {
   at,
   has,
@@ -41,7 +42,11 @@ export const KNEX: Library = {
     );
     const run = async (given: Properties): Promise<void> => {
       const used = await invoke(at(given, "client"), "acquireConnection");
-      if (held && used === held.client) return await body(held.begun(given));
+      if (held && used === held.client) {
+        const begun = held.begun(given);
+        watchLate(given, begun.gate);
+        return await body(begun);
+      }
       // A wrapper of the application has dropped the option `connection`, or the driver is not pg.
       if (held) await held.release();
       await body(ungated(given, queryIn(given)));
@@ -55,6 +60,13 @@ export const KNEX: Library = {
     }
   },
 };
+
+/** After the commit, Knex refuses a statement before the gate sees it, and `.catch(trx.rollback)` hides that error. */
+function watchLate(transaction: Properties, gate: Gate): void {
+  invoke(transaction, "on", "start", () => {
+    if (gate.outcome === "commit" && !gate.isWrapper?.()) gate.onLate?.();
+  });
+}
 
 /** Each statement of devts has its parameters once, and in order. */
 function queryIn(value: Properties): Query {

@@ -31,6 +31,7 @@ import {
   warnOfConflicts,
   warnOfExclusive,
   warnOfInherited,
+  warnOfLate,
   warnOfLocks,
   warnOfOutside,
   warnOfPool,
@@ -324,6 +325,7 @@ export class EffectCall {
     const { gate } = begun;
     gate.onAbandoned = () => abandon(this.#context.node, gate);
     gate.onBegin = () => warnOfSecondBegin(this.#context.node);
+    gate.onLate = () => warnOfLate(this.#context.node);
     const before = gate.admitted;
     const returns = Promise.withResolvers<boolean>();
     one.returns = returns.promise;

@@ -112,6 +112,14 @@ export function warnOfSecondBegin(node: BackendContext): void {
   );
 }
 
+export function warnOfLate(node: BackendContext): void {
+  warn(
+    node,
+    "late",
+    "the function of once() has started a statement after it returned, so its transaction commits without that statement. Return or await each promise, and remove any .then(trx.commit) and .catch(trx.rollback)",
+  );
+}
+
 export function warnOfCommit(node: BackendContext): void {
   warn(
     node,

@@ -194,6 +194,23 @@ Deno.test({
       }
     });
 
+    await test.step("a chain of Knex that its function does not return causes a warning", async () => {
+      const warning = /a statement after it returned/;
+      const resumed = Promise.withResolvers<void>();
+      let chain: Promise<unknown> | undefined;
+      await trial.job((once) =>
+        once(viaKnex, (trx) => {
+          chain = resumed.promise.then(() => trx.raw(SELL))
+            .then(trx.commit).catch(trx.rollback);
+        })
+      ).result;
+      assertEquals(trial.warnings.join().match(warning), null);
+      resumed.resolve();
+      await chain;
+      assertMatch(trial.warnings.join(), warning);
+      assertEquals(await trial.sold(), "");
+    });
+
     await test.step("a throw after an inner rollback is permanent only with strict, and after further statements", async () => {
       for (
         const [strict, goesOn] of [[true, true], [true, false], [
