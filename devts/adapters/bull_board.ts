@@ -43,8 +43,35 @@ const STATUSES: ReadonlyMap<Board.JobStatus, JobStatus> = new Map([
 /** Offset from which it pays to ask for the length of a list. */
 const FAR = 1_000;
 
+/** The methods that only newer versions of the board require. */
+interface NewerMethods {
+  /** Rejects, unless a subclass implements it. */
+  createJobScheduler(
+    id: string,
+    name: string,
+    data: unknown,
+    repeat: Board.JobSchedulerRepeatOptions,
+  ): Promise<"created" | "invalid-schedule">;
+}
+
+abstract class WithNewerMethods extends BaseAdapter {
+  constructor(options: Partial<Board.QueueAdapterOptions>) {
+    // For the type "bull", the board hides what only BullMQ has. A job that is done has no data to retry with.
+    super("bull", { ...options, allowCompletedRetries: false });
+  }
+
+  createJobScheduler(): Promise<never> {
+    return unsupported("add a schedule");
+  }
+}
+
+/** With this type, a subclass that implements a newer method needs no `override`. */
+const Base: abstract new (
+  options: Partial<Board.QueueAdapterOptions>,
+) => BaseAdapter & NewerMethods = WithNewerMethods;
+
 /** A queue for the option `queues` of `createBullBoard`. */
-export class JobsAdapter extends BaseAdapter {
+export class JobsAdapter extends Base {
   readonly #queue: AnyJobs;
   readonly #retryAll: RetryAll;
 
@@ -53,8 +80,7 @@ export class JobsAdapter extends BaseAdapter {
     queue: AnyJobs,
     options: Partial<Board.QueueAdapterOptions> = {},
   ) {
-    // For the type "bull", the board hides what only BullMQ has. A job that is done has no data to retry with.
-    super("bull", { ...options, allowCompletedRetries: false });
+    super(options);
     if (typeof queue?.stats !== "function") {
       throw new TypeError(
         'Cannot create a JobsAdapter: pass the result of node.use("name", jobs())',
@@ -261,11 +287,6 @@ export class JobsAdapter extends BaseAdapter {
   /** Rejects. The board shows no button for it. */
   override setGlobalConcurrency(): Promise<never> {
     return unsupported("set the concurrency");
-  }
-
-  /** Rejects. Only newer versions of the board have this method. */
-  createJobScheduler(): Promise<never> {
-    return unsupported("add a schedule");
   }
 
   /** Rejects. The board shows no button for it. */

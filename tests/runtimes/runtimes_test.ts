@@ -171,9 +171,17 @@ Deno.test({
         path.slice(1)
       }";\nvoid module${at};\n`
     );
+    const subclass = `
+      import { JobsAdapter } from "@devts/devts/adapters/bull-board";
+      export class WithSchedules extends JobsAdapter {
+        async createJobScheduler(_id: string): Promise<"created"> { return "created"; }
+      }`;
     const folder = await Deno.makeTempDir();
     try {
-      await Deno.writeTextFile(`${folder}/main.ts`, imports.join(""));
+      await Deno.writeTextFile(
+        `${folder}/main.ts`,
+        imports.join("") + subclass,
+      );
       await Deno.writeTextFile(
         `${folder}/package.json`,
         JSON.stringify({ type: "module", private: true }),
@@ -184,7 +192,13 @@ Deno.test({
         "@bull-board/api@9",
         new URL("dist", root).pathname,
       ]);
-      const options = ["--strict", "--noEmit", "--module", "nodenext"];
+      const options = [
+        "--strict",
+        "--noImplicitOverride",
+        "--noEmit",
+        "--module",
+        "nodenext",
+      ];
       const types = [
         "--target",
         "es2023",
