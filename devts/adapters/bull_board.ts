@@ -65,7 +65,7 @@ abstract class WithNewerMethods extends BaseAdapter {
   }
 }
 
-/** With this type, a subclass that implements a newer method needs no `override`. */
+/** With this type, a subclass needs no `override` for a method that the installed board declares as abstract. */
 const Base: abstract new (
   options: Partial<Board.QueueAdapterOptions>,
 ) => BaseAdapter & NewerMethods = WithNewerMethods;
