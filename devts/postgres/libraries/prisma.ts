@@ -25,8 +25,8 @@ const PG_SIZE = 10;
 /** Longest delay of a timer, in ms. */
 const NEVER = 2 ** 31 - 1;
 
-/** Prisma's id of the transaction behind each gate. Nested transactions share it. */
-const ids = new WeakMap<Gate, unknown>();
+/** Prisma's ids of the open transactions of `once`. Nested transactions share them. */
+const ids = new Set<unknown>();
 
 export const PRISMA: Library = {
   owns: (value) => has(value, "$queryRawUnsafe") || has(value, "$transaction"),
@@ -58,7 +58,8 @@ export const PRISMA: Library = {
     const view = withoutTimeout(database, (time) => taken = time);
     return invoke(view, "$transaction", (transaction: Properties) => {
       const gate = new Gate();
-      ids.set(gate, propertiesOf(Reflect.get(transaction, SCOPE)).txId);
+      const { txId } = propertiesOf(Reflect.get(transaction, SCOPE));
+      if (txId !== undefined) ids.add(txId);
       const limit = taken ?? NEVER;
       const expiry = new AbortController();
       // As in Prisma, this is real time, also in a test with a virtual clock.
@@ -76,7 +77,10 @@ export const PRISMA: Library = {
           expired: expiry.signal,
           expiresUnseen: taken === undefined,
         }))
-        .finally(() => clearTimeout(timer));
+        .finally(() => {
+          clearTimeout(timer);
+          ids.delete(txId);
+        });
     });
   },
   unwrap,
@@ -85,10 +89,8 @@ export const PRISMA: Library = {
 /** Reports a request of another transaction. An extension for row level security moves even those of `tx` into a batch. */
 function checkTransaction(request: unknown, gate: Gate): void {
   const { kind, id } = at(propertiesOf(request), "transaction");
-  const own = ids.get(gate);
-  if (kind === "batch" || own !== undefined && id !== own) {
-    gate.beforeOutside?.();
-  }
+  // A limiter that jobs share runs the operation of one in the async context of another.
+  if (kind === "batch" || ids.size > 0 && !ids.has(id)) gate.beforeOutside?.();
 }
 
 /** Returns true if a nested transaction inside this one is still open. */

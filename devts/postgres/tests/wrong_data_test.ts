@@ -469,6 +469,23 @@ Deno.test({
       );
       await assertRejects(() => result, TypeError, "row level security");
 
+      // A shared limiter lets one job run an operation on the transaction of another.
+      const lent = Promise.withResolvers<PrismaTransaction>();
+      const borrower = trial.job((once) =>
+        once(prisma, async () =>
+          void await sell(await lent.promise), {
+          strict: true,
+        })
+      ).result;
+      await trial.job((once) =>
+        once(prisma, async (tx) => {
+          lent.resolve(tx);
+          await borrower;
+        }, { strict: true })
+      ).result;
+      assertEquals(await trial.sold(), "a");
+      await trial.sql("delete from sales");
+
       // Neither a nested transaction nor one of other code is refused.
       const inside = Promise.withResolvers<void>();
       const beside = inside.promise.then(() => all.$queryRaw`select 1`);
