@@ -80,8 +80,9 @@ export interface WorkflowOptions extends StepOptions, ObjectsOptions {
    */
   readonly keepFailedChildren?: boolean;
   /**
-   * If `true`, a cancel also reaches the children that had failed before a `retry`. In `define.workflow`, it lasts beyond
-   * a failure: a failed child run only compensates when it is retried, and failed jobs become `"handled"`.
+   * If `true`, a retried run handles and cancels the failed children whose steps it does not reach. In `define.workflow`,
+   * a cancel also lasts beyond a failure: a failed child run only compensates when it is retried, and failed jobs
+   * become `"handled"`.
    *
    * @default {true if the node has `defaults: "1.0"`, otherwise false}
    */

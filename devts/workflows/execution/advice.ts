@@ -189,7 +189,7 @@ export class Advice {
     const [run, step] = [quoted(this.#run), quoted(call.name)];
     const more = others.length > 0 ? ` and ${others.length} more` : "";
     this.#context.scope.logger.warn(
-      `the run ${run} has ended after a cancel without awaiting the shielded step ${step}${more}. Check its history, and finish that work by hand. A cancel ends a Promise.all or race at once, so await shielded steps on their own, or with Promise.allSettled`,
+      `the run ${run} has ended after a cancel without awaiting the shielded step ${step}${more}. Its history shows whether that work is complete. A cancel ends a Promise.all or race at once, so await shielded steps on their own, or with Promise.allSettled`,
     );
   }
 

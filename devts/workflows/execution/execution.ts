@@ -395,7 +395,7 @@ export class Execution {
     return { name: "end", outcome: { state: "cancelled" } };
   }
 
-  /** Reports the shielded steps that a run leaves behind after a cancel. A failed run keeps them for its retry. */
+  /** Reports the shielded steps that a run leaves behind after a cancel. A failed run reports its error instead. */
   #checkCutOff({ error }: Outcome): void {
     if (error || !this.#journal.hasCancelled) return;
     // After a throw, even a step that has succeeded may have had a successor.

@@ -1,7 +1,7 @@
 /**
  * The children of the steps that a retry has reopened, until these steps start them again. A cancel may come first.
- * With `awaitCancelled`, the step then awaits its child as an open call. After a patch, the function may never ask for
- * the step.
+ * The step then awaits its child as an open call. After a patch, the function may never ask for the step. Without
+ * `awaitCancelled`, such a child gets neither a cancel nor a new verdict, and only stays for longer.
  */
 import { senderOf } from "@devts/node/objects/internal";
 import type { Verdict } from "../../work/children.ts";
@@ -28,10 +28,12 @@ export function noteEarlier(run: StoredRun, key: string, row: StepRow): void {
     round,
     ...isShielded && { isShielded },
   };
+  const last = row.child.verdict === "handled" ? "handled" : "unhandled";
+  const next = run.context.awaitsCancelled ? "pending" : last;
   const earlier: EarlierRow = {
     child,
     // The cancel has left it unhandled, as its compensation may have failed.
-    verdict: row.child.cancelledBy === "run" ? "unhandled" : "pending",
+    verdict: row.child.cancelledBy === "run" ? "unhandled" : next,
     keepUntil: Math.max(1, run.keepsChildrenUntil),
   };
   run.store.set(EARLIER + key, earlier);
@@ -56,6 +58,7 @@ export function handleEarlier(run: StoredRun, given: Verdict): void {
 
 /** Cancels the child of a step once. Returns it if an answer will follow. */
 export function cancelEarlier(run: StoredRun, key: string): ChildRow | null {
+  if (!run.context.awaitsCancelled) return null;
   const row = run.store.get<EarlierRow>(EARLIER + key);
   if (!row || !isLeft(run, key, row) || row.child.isShielded) return null;
   const child = { ...row.child, cancelledBy: "run" } as const;
@@ -64,7 +67,6 @@ export function cancelEarlier(run: StoredRun, key: string): ChildRow | null {
   if (row.verdict === "pending") {
     sendRequest(run, key, child, verdict, { keepUntil: row.keepUntil });
   }
-  if (!run.context.awaitsCancelled) return null;
   if (!row.child.cancelledBy) sendCancel(run, key, child, "run");
   // One that has ended answers no cancel.
   sendRequest(run, key, child, "ask");

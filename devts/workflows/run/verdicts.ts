@@ -68,8 +68,9 @@ export class Verdicts {
     const row = this.#run.store.get<StepRow>(key);
     const kept = mayRetry && row?.isRetriable ? row.child : undefined;
     // It keeps its verdict, but must stay for longer.
-    if (kept?.kind === "run" && kept.verdict === "handled") {
-      return this.#send(key, kept, "handled", { mayRetry });
+    const last = kept?.kind === "run" && kept.verdict;
+    if (kept && (last === "handled" || last === given)) {
+      return this.#send(key, kept, last, { mayRetry });
     }
     if (!row || !needsVerdict(row)) return;
     // A child run may have a failed compensation, so it decides on its own children.

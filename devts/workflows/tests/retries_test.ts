@@ -19,12 +19,14 @@ function queueOf(
   return queue;
 }
 
-testRule(
-  "a job whose step a retry does not reach is no dead letter",
-  async (lab) => {
+/** Retries a run whose new code skips the step of its failed job. */
+function skips(awaitCancelled: boolean): (lab: Lab) => Promise<void> {
+  return async (lab) => {
     let isPatched = false;
-    const flow = await lab.deploy((step): Promise<unknown> =>
-      isPatched ? step.waitFor("cash") : step.call("card", queue, "card")
+    const flow = await lab.deploy(
+      (step): Promise<unknown> =>
+        isPatched ? step.waitFor("cash") : step.call("card", queue, "card"),
+      { awaitCancelled },
     );
     const queue = queueOf(lab, () => !isPatched);
     const id = await flow.start();
@@ -32,17 +34,26 @@ testRule(
     isPatched = true;
     await flow.retry(id);
     await lab.clock.advance(0);
-    assertEquals([(await queue.counts()).failed, await queue.retryAll()], [
-      1,
-      0,
-    ]);
-  },
+    assertEquals((await queue.counts()).failed, 1);
+    assertEquals(await queue.retryAll(), awaitCancelled ? 0 : 1);
+  };
+}
+
+testRule(
+  "a job whose step a retry does not reach is no dead letter",
+  skips(true),
   {
     file: "earlier_children.ts",
     code: 'staysOpen ? "unhandled" : given',
     fault: '"unhandled"',
   },
 );
+
+testRule("without awaitCancelled, it stays one", skips(false), {
+  file: "earlier_children.ts",
+  code: '? "pending" : last',
+  fault: '? "pending" : "pending"',
+});
 
 /** Retries a run whose child has failed with an open job, and ends it without the child. */
 function forgets(
@@ -162,7 +173,7 @@ testRule(
     const flow = await lab.deploy(async (step): Promise<void> => {
       if (isPatched) await step.waitFor("checked");
       await step.call("sell", sales);
-    }, { keepFailedChildren: true });
+    }, { keepFailedChildren: true, awaitCancelled: true });
     const sales = lab.use(
       "sales",
       workflow((step): Promise<void> => step.call("pay", payments), brief),
@@ -236,7 +247,6 @@ async function shopOf(
 function retriesAfterCancel(
   awaitCancelled: boolean,
   expected: string[],
-  ids = ["parcel", "sale"],
 ): (lab: Lab) => Promise<void> {
   return async (lab) => {
     let isDown = true;
@@ -244,7 +254,7 @@ function retriesAfterCancel(
     isDown = false;
     await flow.retry("order");
     await flow.cancel("order");
-    for (const id of ids) {
+    for (const id of ["parcel", "sale"]) {
       await lab.clock.advance(2 * HOUR);
       assertEquals((await flow.get(id))?.handling, undefined);
       assert(await flow.retry(id, { restart: false }));
@@ -264,9 +274,37 @@ testRule(
   },
 );
 
+Deno.test("without it, its retry goes on with the work", async () => {
+  await using lab = new Lab();
+  await retriesAfterCancel(false, ["undo order", "ship"])(lab);
+});
+
 testRule(
-  "without it, its retry goes on with the work",
-  retriesAfterCancel(false, ["undo order", "ship"], ["sale"]),
+  "so does the child of a cancelled run that rethrows its error",
+  async (lab) => {
+    lab.ruleSet = SAFE;
+    let isDown = true;
+    const flow: Workflow<void, unknown> = await lab.deploy(
+      async (step): Promise<unknown> => {
+        if (step.runId === "sale") {
+          await step.do("book", () => assert(!isDown));
+          return await step.do("ship", lab.effect("ship"));
+        }
+        const sale = step.call("sell", flow, undefined, { id: "sale" });
+        await Promise.allSettled([sale, step.sleep("wait", 2 * HOUR)]);
+        await sale;
+      },
+      { attempts: 1 },
+    );
+    const id = await flow.start();
+    await lab.clock.advance(MINUTE);
+    await flow.cancel(id);
+    await lab.clock.advance(MINUTE);
+    isDown = false;
+    await flow.retry("sale");
+    await lab.clock.advance(MINUTE);
+    assertEquals(lab.seen, ["ship"]);
+  },
   {
     file: "parent_link.ts",
     code: "this.#run.context.awaitsCancelled && !isHandled",
