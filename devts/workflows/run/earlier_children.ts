@@ -1,7 +1,7 @@
 /**
  * The children of the steps that a retry has reopened, until these steps start them again. A cancel may come first.
  * The step then awaits its child as an open call. After a patch, the function may never ask for the step. Without
- * `awaitCancelled`, such a child gets neither a cancel nor a new verdict, and only stays for longer.
+ * `awaitCancelled`, such a child gets no request.
  */
 import { senderOf } from "@devts/node/objects/internal";
 import type { Verdict } from "../../work/children.ts";
@@ -28,12 +28,10 @@ export function noteEarlier(run: StoredRun, key: string, row: StepRow): void {
     round,
     ...isShielded && { isShielded },
   };
-  const last = row.child.verdict === "handled" ? "handled" : "unhandled";
-  const next = run.context.awaitsCancelled ? "pending" : last;
   const earlier: EarlierRow = {
     child,
     // The cancel has left it unhandled, as its compensation may have failed.
-    verdict: row.child.cancelledBy === "run" ? "unhandled" : next,
+    verdict: row.child.cancelledBy === "run" ? "unhandled" : "pending",
     keepUntil: Math.max(1, run.keepsChildrenUntil),
   };
   run.store.set(EARLIER + key, earlier);
@@ -75,7 +73,7 @@ export function cancelEarlier(run: StoredRun, key: string): ChildRow | null {
 
 /** Returns the children that have not started again, by the rows of their steps. */
 export function earlierOf(run: StoredRun): (readonly [string, EarlierRow])[] {
-  if (!run.head?.hasFailedChild) return [];
+  if (!run.head?.hasFailedChild || !run.context.awaitsCancelled) return [];
   return run.store.entries<EarlierRow>(EARLIER)
     .map(([name, row]) => [name.slice(EARLIER.length), row] as const)
     .filter(([key, row]) => isLeft(run, key, row));

@@ -162,8 +162,7 @@ export class Family {
     const { askAt, hasFailedChild } = run.head ?? {};
     if (askAt === undefined && !hasFailedChild) return;
     const sparesShielded = mayCompensate || ifFailed;
-    const earlier = run.context.awaitsCancelled ? earlierOf(run) : [];
-    for (const [key, { child }] of earlier) {
+    for (const [key, { child }] of earlierOf(run)) {
       if (mayCompensate) cancelEarlier(run, key);
       else if (child.kind === "run" && !(sparesShielded && child.isShielded)) {
         sendRequest(run, key, child, "cancel", { ifFailed: true });

@@ -51,13 +51,13 @@ testRule(
 
 testRule("without awaitCancelled, it stays one", skips(false), {
   file: "earlier_children.ts",
-  code: '? "pending" : last',
-  fault: '? "pending" : "pending"',
+  code: "|| !run.context.awaitsCancelled",
+  fault: "",
 });
 
 /** Retries a run whose child has failed with an open job, and ends it without the child. */
 function forgets(
-  end: "cancel" | "return",
+  end: "cancel" | "return" | "cancel at its step",
   awaitCancelled = true,
 ): (lab: Lab) => Promise<void> {
   return async (lab) => {
@@ -84,9 +84,9 @@ function forgets(
     const queue = queueOf(lab, (data) => data === "mail");
     const id = await flow.start();
     await lab.clock.advance(MINUTE);
-    isRetried = true;
+    isRetried = end !== "cancel at its step";
     await flow.retry(id);
-    if (end === "cancel") await flow.cancel(id);
+    if (end !== "return") await flow.cancel(id);
     await lab.clock.advance(3 * HOUR);
     assertEquals(lab.seen, awaitCancelled ? [] : ["parcel"]);
     if (awaitCancelled) assertEquals(await queue.retryAll(), 0);
@@ -105,24 +105,24 @@ testRule(
 
 testRule("so does the end of the run", forgets("return"), {
   file: "family.ts",
-  code: "? earlierOf(run)",
-  fault: "? []",
+  code: "of earlierOf(run)",
+  fault: "of []",
 });
 
 testRule(
   "without awaitCancelled, the job of that child goes on after a cancel",
-  forgets("cancel", false),
+  forgets("cancel at its step", false),
   {
     file: "earlier_children.ts",
-    code: "!run.context.awaitsCancelled",
-    fault: "false",
+    code: "if (!run.context.awaitsCancelled)",
+    fault: "if (false)",
   },
 );
 
 testRule("it also goes on after the end of the run", forgets("return", false), {
-  file: "family.ts",
-  code: "run.context.awaitsCancelled ?",
-  fault: "true ?",
+  file: "earlier_children.ts",
+  code: "|| !run.context.awaitsCancelled",
+  fault: "",
 });
 
 testRule(
@@ -434,20 +434,27 @@ for (const fate of ["failed", "waiting", "unreached", "removed"]) {
   });
 }
 
-testRule(
-  "a retry that fails before it reaches a child run keeps all descendants for the next one",
-  async (lab) => {
+/** Retries a run twice with code that fails at once, and then with mended code. */
+function keepsDescendants(isShielded: boolean): (lab: Lab) => Promise<void> {
+  return async (lab) => {
     lab.ruleSet = SAFE;
     let code: "first" | "broken" | "mended" = "first";
     const flow: Workflow<void, unknown> = await lab.deploy(
       async (step): Promise<unknown> => {
         if (code === "broken") throw new Error("bug");
         const id = `${step.runId}.1`;
-        if (id.length < 6) return step.call("down", flow, undefined, { id });
+        if (id.length < 6) {
+          return (isShielded ? step.shielded : step).call(
+            "down",
+            flow,
+            undefined,
+            { id },
+          );
+        }
         await step.do("pay", lab.effect("pay"));
         await step.do("book", () => assert(code === "mended"));
       },
-      { attempts: 1, keepFailed: 3 * HOUR },
+      { attempts: 1, keepFailed: 3 * HOUR, awaitCancelled: true },
     );
     await flow.start(undefined, { id: "1" });
     for (code of ["first", "broken", "broken", "mended"] as const) {
@@ -455,13 +462,24 @@ testRule(
       await lab.clock.advance(2 * HOUR);
     }
     assertEquals([(await flow.get("1"))?.state, lab.seen], ["done", ["pay"]]);
-  },
+  };
+}
+
+testRule(
+  "a retry that fails before it reaches a child run keeps all descendants for the next one",
+  keepsDescendants(false),
   {
     file: "verdicts.ts",
     code: 'handleEarlier(this.#run, verdict ?? "unhandled");',
     fault: "",
   },
 );
+
+testRule("it also keeps those of a shielded step", keepsDescendants(true), {
+  file: "verdicts.ts",
+  code: "|| last === given",
+  fault: "",
+});
 
 for (const cause of ["is shielded", "is removed"]) {
   Deno.test(`after a retry, a failed job stays a dead letter if its step ${cause}`, async () => {
