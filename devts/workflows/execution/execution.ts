@@ -396,12 +396,18 @@ export class Execution {
   }
 
   /** Reports the shielded steps that a run leaves behind after a cancel. A failed run reports its error instead. */
-  #checkCutOff({ error }: Outcome): void {
-    if (error || !this.#journal.hasCancelled) return;
-    // After a throw, even a step that has succeeded may have had a successor.
+  async #checkCutOff({ error }: Outcome): Promise<void> {
+    const journal = this.#journal;
+    if (error || !journal.hasCancelled) return;
     const hasThrown = this.#state.name === "aborted";
+    const { unsettled } = journal;
+    // Other branches reach their `catch` only now.
+    while (this.#staysCancelled && journal.unseen > 0) {
+      await this.#invocation.settleAfterEnd(journal.unseen);
+    }
+    // After a throw, even a step that has succeeded may have had a successor.
     this.#advice.cutOff(
-      this.#journal.unsettled.filter((call) =>
+      [...new Set([...unsettled, ...journal.open])].filter((call) =>
         call.isShielded && !isIdle(call) && (hasThrown || !call.row?.value)
       ),
     );

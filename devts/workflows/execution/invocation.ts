@@ -88,6 +88,8 @@ export class Invocation {
   #hasLostResult = false;
   /** `true` once it has used `step` wrongly. The history must not get the steps that follow. */
   #hasMisused = false;
+  /** `true` once the run has ended. No replay repeats the turns that follow, so the next owner must not learn of them. */
+  #isOver = false;
   #cancels = 0;
   /** The turn in which it has learned of the last cancel. */
   #cancelledIn = 0;
@@ -193,6 +195,12 @@ export class Invocation {
     if (isChild(call)) this.#failedCalls.push(call);
     call.interest.state = "rejected";
     call.reject(error);
+  }
+
+  /** Shows the function up to `count` further ends, to learn what it would ask for. Call it once the run has ended. */
+  settleAfterEnd(count: number): Promise<void> {
+    this.#isOver = true;
+    return this.inTurns(count, () => this.settleNext());
   }
 
   /**
@@ -325,7 +333,8 @@ export class Invocation {
     advice.asked(call);
     if (!replay.match(call)) return promise;
     if (!run.ruleSet.replacesPromise) this.#plainRaces.asked(call, promise);
-    if (isFirst && !row && !this.#hasMisused) run.own.follow(turn, call);
+    const isKept = !this.#hasMisused && !this.#isOver;
+    if (isFirst && !row && isKept) run.own.follow(turn, call);
     const mayStart = isChild(call) && row?.order === undefined;
     if (mayStart && !this.#copies.add(call)) advice.notCopied();
     this.#invoker.asked(call);
@@ -346,7 +355,7 @@ export class Invocation {
       now,
       isRetired,
     });
-    if (added) run.own.patch(turn, added);
+    if (added && !this.#isOver) run.own.patch(turn, added);
     return answers.get(name) === true && this.#hasRoom();
   }
 

@@ -210,6 +210,23 @@ Deno.test("it does so for a job, also if the function catches the cancel", async
   })(lab);
 });
 
+testRule(
+  "it names the refund of a branch that the cancel has not reached",
+  async (lab) => {
+    lab.ruleSet = SAFE;
+    await warnsOf("do", (step, refund) =>
+      Promise.all([
+        step.waitFor("approved"),
+        step.sleep("grace period", DAY).catch(refund),
+      ]))(lab);
+  },
+  {
+    file: "execution.ts",
+    code: "this.#staysCancelled && journal.unseen > 0",
+    fault: "false",
+  },
+);
+
 for (const kind of ["do", "job"] as const) {
   Deno.test(`Promise.allSettled lets the refund finish, without a warning: a ${kind}`, async () => {
     await using lab = new Lab();
