@@ -7,8 +7,13 @@ import { type Sessions, sessions } from "../sessions/mod.ts";
 /** Runs a test with the sessions of a node of its own. */
 export async function withSessions(
   work: (sessions: Sessions) => Promise<void>,
+  defaults?: "1.0",
 ): Promise<void> {
-  await using node = createNode({ cluster: "test", logLevel: "none" });
+  await using node = createNode({
+    cluster: "test",
+    logLevel: "none",
+    defaults,
+  });
   const registers = memoryRegisters();
   const storage = memoryStorage();
   await work(node.use("sessions", sessions({ registers, storage })));

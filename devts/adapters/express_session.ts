@@ -187,12 +187,10 @@ class SessionStore implements FastifySessionStore {
     const data = after.data();
     const oneOf = generation === id ? [id, null] : [generation];
     // A new generation keeps nothing that other requests have stored in the old one.
-    const save = before && (valueAt(data, GENERATION) ?? id) === generation
-      ? { changes: changesBetween(before.data(), data) }
-      : { data };
-    if (await sessions[SAVE_IF](id, { path: GENERATION, oneOf }, save, ttl)) {
-      return;
-    }
+    const isSame = (valueAt(data, GENERATION) ?? id) === generation;
+    const old = isSame ? before?.data() : undefined;
+    const condition = { path: GENERATION, oneOf };
+    if (await sessions[SAVE_IF](id, condition, old, data, ttl)) return;
     throw Object.assign(
       new Error("Cannot save a session: it has ended, or was regenerated"),
       { code: "ENOENT" },
@@ -201,7 +199,7 @@ class SessionStore implements FastifySessionStore {
 }
 
 /**
- * Returns a store for `express-session`. Concurrent requests of one user keep each other's changes, and
+ * Returns a store for `express-session`. Concurrent requests of one user can change different fields, and
  * none brings a session back after a logout. The same holds for code that calls `get`, changes the data,
  * and passes it to `set`.
  *

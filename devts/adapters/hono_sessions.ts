@@ -39,7 +39,7 @@ export interface HonoSessionStore {
 }
 
 /**
- * Returns a store for `hono-sessions`. Concurrent requests of one user keep each other's changes, and
+ * Returns a store for `hono-sessions`. Concurrent requests of one user can change different fields, and
  * none brings a session back after a logout.
  *
  * @example

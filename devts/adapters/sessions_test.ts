@@ -11,6 +11,7 @@ import {
   fastifyApp,
   honoApp,
 } from "../../examples/tests/_session_apps.ts";
+import type { Json } from "../sessions/changes.ts";
 import type { Sessions } from "../sessions/mod.ts";
 import { withSessions } from "./_sessions.ts";
 import { expressSessionStore, fastifySessionStore } from "./express_session.ts";
@@ -79,6 +80,25 @@ async function check(
   assertEquals(JSON.parse(await get("/cart")), { milk: 1, tea: 1 });
 }
 
+/** Returns the cart after a slow request has ended after another one has added milk. */
+async function cartAfter({ get, gate }: Web, path: string): Promise<unknown> {
+  await get("/login");
+  const slow = get(path);
+  await gate.reached.promise;
+  await get("/add/milk");
+  gate.opened.resolve();
+  await slow;
+  return JSON.parse(await get("/cart"));
+}
+
+async function checkConflict(web: Web): Promise<void> {
+  assertEquals(await cartAfter(web, "/add/tea?slow"), { tea: 1 });
+}
+
+async function checkReader(web: Web): Promise<void> {
+  assertEquals(await cartAfter(web, "/wait"), { milk: 1 });
+}
+
 /** A slow request of a visitor ends after the visitor has logged in. */
 async function checkLogin({ get, gate }: Web): Promise<void> {
   await get("/cart");
@@ -103,6 +123,7 @@ async function checkLogout({ get, gate }: Web): Promise<void> {
 
 async function withExpress(
   work: (web: Web) => Promise<void>,
+  defaults?: "1.0",
 ): Promise<void> {
   await withSessions(async (all) => {
     const gate = new Gate();
@@ -127,11 +148,12 @@ async function withExpress(
         server.close();
       }
     }
-  });
+  }, defaults);
 }
 
 async function withHono(
   work: (web: Web) => Promise<void>,
+  defaults?: "1.0",
 ): Promise<void> {
   await withSessions(async (all) => {
     const gate = new Gate();
@@ -145,11 +167,12 @@ async function withHono(
     );
     // Hono gives each visitor a cookie.
     await work({ get, gate, calls, callsPerVisit: 1 });
-  });
+  }, defaults);
 }
 
 async function withFastify(
   work: (web: Web) => Promise<void>,
+  defaults?: "1.0",
   plugin = fastifySession,
 ): Promise<void> {
   await withSessions(async (all) => {
@@ -167,14 +190,14 @@ async function withFastify(
     });
     // Fastify renews the cookie by saving the session.
     await work({ get, gate, calls: () => all.counters.calls, callsPerRead: 2 });
-  });
+  }, defaults);
 }
 
 const FRAMEWORKS: Readonly<Record<string, typeof withExpress>> = {
   "expressSessionStore()": withExpress,
   "fastifySessionStore()": withFastify,
-  "fastifySessionStore() with 11.1": (work) =>
-    withFastify(work, olderFastifySession),
+  "fastifySessionStore() with 11.1": (work, defaults) =>
+    withFastify(work, defaults, olderFastifySession),
   "honoSessionStore()": withHono,
 };
 
@@ -185,6 +208,11 @@ for (const [name, run] of Object.entries(FRAMEWORKS)) {
     run(checkLogout));
   Deno.test(`${name} keeps a login during a slow request`, () =>
     run(checkLogin));
+  Deno.test(`${name} does the same with defaults, but merges no values`, async () => {
+    for (const one of [checkLogin, checkLogout, checkConflict, checkReader]) {
+      await run(one, "1.0");
+    }
+  });
 }
 
 Deno.test("expressSessionStore() brings no session back for code that changes its data", () =>
@@ -251,6 +279,38 @@ Deno.test("honoSessionStore() ends no session early that is only read", () =>
     const next = await store.getSessionById("7f3a");
     assert((next?._expire ?? "") >= end);
   }));
+
+Deno.test("with defaults, sessions() mixes no values of two requests that change the same field", () =>
+  withSessions(async (all) => {
+    async function afterBoth(
+      ...[before, ...others]: [Json, Json, Json]
+    ): Promise<unknown> {
+      await all.create("7f3a", before, 60_000);
+      for (const after of others) {
+        await all.change("7f3a", before, after, 60_000);
+      }
+      return await all.get("7f3a");
+    }
+    const club = { id: "club", role: "viewer" };
+    const own = { id: "own", role: "admin", isOwner: true };
+    const bank = { id: "bank", role: "viewer" };
+    assertEquals(await afterBoth(club, own, bank), bank);
+    assertEquals(
+      await afterBoth({ team: club }, { team: own }, { team: bank }),
+      { team: bank },
+    );
+    const half = { coupons: ["HALF"] };
+    assertEquals(await afterBoth({ coupons: [] }, half, half), half);
+    // Other fields stay, also beside an equal change, or a renewed cookie.
+    assertEquals(
+      await afterBoth(
+        { cookie: 0, _data: { user: "ada" } },
+        { cookie: 1, _data: { flash: {} } },
+        { cookie: 2, _data: { user: "ada", flash: {}, theme: "dark" } },
+      ),
+      { cookie: 2, _data: { flash: {}, theme: "dark" } },
+    );
+  }, "1.0"));
 
 Deno.test("sessions() finds none for a cookie that is no id", () =>
   withSessions(async (all) => {

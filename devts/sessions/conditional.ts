@@ -1,5 +1,5 @@
 /** Saves that depend on a stored value, for middlewares that keep the id of a session across a login. */
-import { type Change, type Json, valueAt } from "./changes.ts";
+import { type Json, valueAt } from "./changes.ts";
 
 /** The stored data must have one of these values at a path; `null` stands for none. */
 export interface Condition {
@@ -7,21 +7,20 @@ export interface Condition {
   readonly oneOf: readonly (string | null)[];
 }
 
-/** New data for a whole session, or changes to it. */
-export type Save =
-  | { readonly data: Json }
-  | { readonly changes: readonly Change[] };
-
 /** Name of the method of {@linkcode ConditionalSaves}, which only the adapters call. */
 export const SAVE_IF = Symbol("saveIf");
 
 /** The internal method of the result of `sessions()`. */
 export interface ConditionalSaves {
-  /** Checks and saves in one step. Resolves to false if the session has ended, or does not meet the condition. */
+  /**
+   * Checks and saves in one step. Resolves to false if the session has ended, or does not meet the condition. Without
+   * `before`, it replaces the whole session.
+   */
   [SAVE_IF](
     id: string,
     condition: Condition,
-    save: Save,
+    before: Json | undefined,
+    after: Json,
     ttl: number,
   ): Promise<boolean>;
 }

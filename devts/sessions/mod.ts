@@ -5,6 +5,8 @@
  */
 import type { Behaviour } from "@devts/node";
 import {
+  internalsOf,
+  type OptionNames,
   optionsError,
   quoted,
   warnOfOptions,
@@ -22,10 +24,14 @@ import {
   type ObjectCounters,
   type ObjectsOptions,
 } from "@devts/node/objects";
+import { checkChoice } from "../work/attempts/checks.ts";
 import {
   applyChanges,
   type Change,
+  type Changes,
   changesBetween,
+  conflicts,
+  fieldsBetween,
   GRAIN,
   isObject,
   type Json,
@@ -34,7 +40,6 @@ import {
   type Condition,
   type ConditionalSaves,
   meets,
-  type Save,
   SAVE_IF,
 } from "./conditional.ts";
 
@@ -48,6 +53,23 @@ const MAX_TTL = 100 * 365 * 86_400_000;
 
 /** Data of a session: an object with the same values as events carry. */
 export type SessionData = Json;
+
+/** The options of `sessions()`. */
+export interface SessionsOptions extends ObjectsOptions {
+  /**
+   * Decides what happens if concurrent requests change the same field of a session. With `true`, their objects and
+   * arrays are merged, which can give a value that no request has written, such as one team with the role in another.
+   * With `false`, the later request stores its whole session.
+   *
+   * @default {false if the node has `defaults: "1.0"`, otherwise true}
+   */
+  readonly deepMerge?: boolean;
+}
+
+const OPTIONS: OptionNames<SessionsOptions> = {
+  ...OBJECTS_OPTIONS,
+  deepMerge: true,
+};
 
 /**
  * The web sessions of all servers.
@@ -90,11 +112,11 @@ export interface Sessions {
    */
   create(id: string, data: SessionData, ttl: number): Promise<void>;
   /**
-   * Stores what a request has changed in its copy of a session. Changes of other requests stay, and a
-   * session that has ended does not come back.
+   * Stores what a request has changed in its copy of a session. Changes of other requests to other
+   * fields stay, and a session that has ended does not come back. `undefined` deletes a field.
    *
-   * `undefined` deletes a field. A `Date`, `Map`, `Set` or typed array is replaced whole. If two requests add
-   * the same field, such as a cart, it gets the content of both. Where they disagree, the later one wins.
+   * The option `deepMerge` decides between two changes of the same field. It never merges a `Date`, `Map`, `Set`
+   * or typed array.
    *
    * @example
    * ```ts ignore
@@ -102,7 +124,7 @@ export interface Sessions {
    * if (before) await all.change(id, before, { ...before, theme: "dark" }, 3_600_000);
    * ```
    *
-   * @param before The data that the request got.
+   * @param before All the data that the request got.
    * @param after The data as it is now: a changed copy of `before`.
    * @param ttl Time without a request after which it expires, in ms. With 0 or less, it ends now.
    * @returns Resolves to false if the session has ended.
@@ -139,23 +161,31 @@ export interface Sessions {
  * await using node = createNode({ cluster: "shop", storage: memoryStorage() });
  * const all = node.use("sessions", sessions());
  * const hour = 3_600_000;
- * await all.create("7f3a", { user: "ada", cart: {} }, hour);
+ * await all.create("7f3a", { user: "ada" }, hour);
  *
  * // Two concurrent requests
  * const [one, two] = [await all.get("7f3a"), await all.get("7f3a")];
- * if (one) await all.change("7f3a", one, { ...one, cart: { tea: 1 } }, hour);
- * if (two) await all.change("7f3a", two, { ...two, cart: { milk: 2 } }, hour);
- * assertEquals(await all.get("7f3a"), { user: "ada", cart: { tea: 1, milk: 2 } });
+ * if (one) await all.change("7f3a", one, { ...one, theme: "dark" }, hour);
+ * if (two) await all.change("7f3a", two, { ...two, locale: "de" }, hour);
+ * assertEquals(await all.get("7f3a"), { user: "ada", theme: "dark", locale: "de" });
  * ```
  */
-export function sessions(options: ObjectsOptions = {}): Behaviour<Sessions> {
+export function sessions(options: SessionsOptions = {}): Behaviour<Sessions> {
   try {
     checkObjectsOptions(options, "sessions");
+    const what = "Cannot use sessions: deepMerge";
+    checkChoice(what, options.deepMerge ?? false, [true, false]);
   } catch (error) {
-    throw optionsError(error, sessions, options, OBJECTS_OPTIONS);
+    throw optionsError(error, sessions, options, OPTIONS);
   }
   return (scope): Sessions & ConditionalSaves => {
-    warnOfOptions(scope, options, OBJECTS_OPTIONS);
+    warnOfOptions(scope, options, OPTIONS);
+    const deepMerge = options.deepMerge ??
+      internalsOf(scope).node.defaults.deepMerge;
+    const between = (before: Json, after: Json): Changes =>
+      deepMerge
+        ? { changes: changesBetween(before, after) }
+        : fieldsBetween(before, after);
     const all = scope.use(
       "all",
       secretObjects(sessionClass(scope.wallClock), options, nameOfSession),
@@ -199,12 +229,13 @@ export function sessions(options: ObjectsOptions = {}): Behaviour<Sessions> {
             );
           }
           if (!isKey(id)) return false;
-          const changes = changesBetween(before, after);
-          return await all.get(id).change(changes, clamped(ttl));
+          const { changes, base } = between(before, after);
+          return await all.get(id).change(changes, clamped(ttl), base);
         })()),
       end: (id) => isKey(id) ? all.get(id).end() : Promise.resolve(),
-      async [SAVE_IF](id, condition, save, ttl) {
+      async [SAVE_IF](id, condition, before, data, ttl) {
         checkTtl(ttl);
+        const save = before ? between(before, data) : { data };
         return isKey(id) &&
           await all.get(id).saveIf(condition, save, clamped(ttl));
       },
@@ -270,11 +301,13 @@ class WebSession extends KeyedObject {
     this.#extend(ttl);
   }
 
-  change(changes: readonly Change[], ttl: number): boolean {
+  /** Version 0.7.0 ignores `base`, so it replaces only the changed fields. */
+  change(changes: readonly Change[], ttl: number, base?: Json): boolean {
     const data = this.read();
     if (data === null) return false;
     if (changes.length > 0) {
-      this.store.set("data", applyChanges(data, changes));
+      const old = base && conflicts(data, base, changes) ? base : data;
+      this.store.set("data", applyChanges(old, changes));
     }
     if (this.store.get("ttl") !== ttl) this.store.set("ttl", ttl);
     this.#extend(ttl);
@@ -282,10 +315,14 @@ class WebSession extends KeyedObject {
   }
 
   /** Saves if a condition holds. */
-  saveIf(condition: Condition, save: Save, ttl: number): boolean {
+  saveIf(
+    condition: Condition,
+    save: Changes | { readonly data: Json },
+    ttl: number,
+  ): boolean {
     const data = this.read();
     if (data === null || !meets(data, condition)) return false;
-    if ("changes" in save) return this.change(save.changes, ttl);
+    if ("changes" in save) return this.change(save.changes, ttl, save.base);
     this.create(save.data, ttl);
     return true;
   }

@@ -38,6 +38,8 @@ export interface OptionDefaults {
   readonly allowIgnoredFilters: boolean;
   /** An option of `define.errors`. */
   readonly matchByKey: boolean;
+  /** An option of `sessions`. */
+  readonly deepMerge: boolean;
 }
 
 const ORIGINAL: OptionDefaults = {
@@ -56,6 +58,7 @@ const ORIGINAL: OptionDefaults = {
   includeOrphans: true,
   allowIgnoredFilters: true,
   matchByKey: false,
+  deepMerge: true,
 };
 
 const V1_0: OptionDefaults = {
@@ -74,6 +77,7 @@ const V1_0: OptionDefaults = {
   includeOrphans: false,
   allowIgnoredFilters: false,
   matchByKey: true,
+  deepMerge: false,
 };
 
 /**

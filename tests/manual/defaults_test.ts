@@ -13,6 +13,7 @@ import { define, DefinedObject, mount } from "@devts/devts/define";
 import { gateway } from "@devts/devts/gateway";
 import { inspect } from "@devts/devts/inspect";
 import { jobs } from "@devts/devts/jobs";
+import { sessions } from "@devts/devts/sessions";
 import { memoryStorage, type Storage } from "@devts/devts/storage";
 import { postgres } from "@devts/devts/storage/postgres";
 import { testClock } from "@devts/devts/testing";
@@ -58,6 +59,7 @@ const TABLE = {
   includeOrphans: [true, false],
   allowIgnoredFilters: [true, false],
   matchByKey: [false, true],
+  deepMerge: [true, false],
 } satisfies {
   [N in keyof OptionDefaults]: [OptionDefaults[N], OptionDefaults[N]];
 };
@@ -534,6 +536,17 @@ const PROBES: Probes = {
       NoUser,
     );
     return error instanceof NoInvoice;
+  },
+
+  async deepMerge(defaults, options) {
+    await using node = newNode(defaults);
+    const all = node.use("sessions", sessions(options));
+    await node.start();
+    await all.create("ada", { cart: {} }, 60_000);
+    for (const cart of [{ tea: 1 }, { milk: 1 }]) {
+      await all.change("ada", { cart: {} }, { cart }, 60_000);
+    }
+    return JSON.stringify(await all.get("ada")).includes("tea");
   },
 };
 
