@@ -10,6 +10,8 @@ import type {
 import {
   checkNodeBacking,
   isPromiseReplaced,
+  leaveNamespaces,
+  optionDefaults,
   type OptionNames,
   quoted,
   timeOfDay,
@@ -98,6 +100,13 @@ export interface NodeOptions {
    * @default {"auto" with `defaults: "1.0"`, otherwise 192 MiB}
    */
   readonly heapReserve?: number | "auto" | undefined;
+  /**
+   * With `true`, a handler can inherit the `cls-hooked` context of any request, such as its transaction of Sequelize.
+   * `false` prevents that, for all nodes of the process.
+   *
+   * @default {false with `defaults: "1.0"`, otherwise true}
+   */
+  readonly inheritCls?: boolean | undefined;
   /**
    * Transport that connects the node to others.
    *
@@ -314,6 +323,7 @@ export const OPTIONS: OptionNames<NodeOptions> = {
   voters: true,
   acceptLoss: true,
   heapReserve: true,
+  inheritCls: true,
   transport: true,
   plugins: true,
   linkPlugins: true,
@@ -402,6 +412,9 @@ export function compose(
   );
   const logger = loggerFor(options, id, defaults.logger);
   warnOfUnused(options, logger);
+  const version = defaultsOf(options, logger);
+  const { inheritCls = optionDefaults(version).inheritCls } = options;
+  if (!inheritCls) leaveNamespaces();
   return {
     cluster: options.cluster,
     id,
@@ -432,7 +445,7 @@ export function compose(
     storage: options.storage,
     voters: options.voters,
     acceptLoss: options.acceptLoss,
-    defaults: defaultsOf(options, logger),
+    defaults: version,
     heapReserve: options.heapReserve,
     limits,
     slowLink: options.slowLink ?? "drop-newest",

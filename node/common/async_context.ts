@@ -2,14 +2,48 @@
  * Timers, promises and batches inherit the `AsyncLocalStorage` of whichever request created them. Code of the
  * application that they run for others must not see that request's user, transaction or trace.
  */
+import { propertiesOf } from "./properties.ts";
 
 /** Browsers have no contexts. */
 const hooks = globalThis.process?.getBuiltinModule?.("node:async_hooks");
 /** Runs a function in the context in which this module was loaded. */
 const inRootContext = hooks?.AsyncLocalStorage.snapshot();
 
+/** A namespace of `cls-hooked`. It keeps its contexts without `AsyncLocalStorage`. */
+interface Namespace {
+  enter(context: object): void;
+  exit(context: object): void;
+}
+
+let leavesNamespaces = false;
+
+/** Makes `outsideRequest` leave the contexts of `cls-hooked` too, in the whole process. */
+export function leaveNamespaces(): void {
+  leavesNamespaces = true;
+}
+
 /** Calls a function, and all that it awaits, outside the async context of the caller. */
 export function outsideRequest<T>(work: () => T): T {
+  const all: unknown = leavesNamespaces && hooks &&
+    Reflect.get(globalThis.process, "namespaces");
+  if (!all) return outsideStores(work);
+  const entered = Object.values(all).filter(hasContext)
+    .map((namespace) => [namespace, {}] as const);
+  for (const [namespace, context] of entered) namespace.enter(context);
+  try {
+    return outsideStores(work);
+  } finally {
+    for (const [namespace, context] of entered) namespace.exit(context);
+  }
+}
+
+function hasContext(value: unknown): value is Namespace {
+  const { active, enter, exit } = propertiesOf(value);
+  return Boolean(active) && typeof enter === "function" &&
+    typeof exit === "function";
+}
+
+function outsideStores<T>(work: () => T): T {
   if (!hooks || !inRootContext) return work();
   if (!IS_CONTEXT_SLOW) return inRootContext(work);
   // There, `enterWith` changes the current resource, so each call needs one of its own.

@@ -40,6 +40,8 @@ export interface OptionDefaults {
   readonly matchByKey: boolean;
   /** An option of `sessions`. */
   readonly deepMerge: boolean;
+  /** An option of `createNode`. */
+  readonly inheritCls: boolean;
 }
 
 const ORIGINAL: OptionDefaults = {
@@ -59,6 +61,7 @@ const ORIGINAL: OptionDefaults = {
   allowIgnoredFilters: true,
   matchByKey: false,
   deepMerge: true,
+  inheritCls: true,
 };
 
 const V1_0: OptionDefaults = {
@@ -78,6 +81,7 @@ const V1_0: OptionDefaults = {
   allowIgnoredFilters: false,
   matchByKey: true,
   deepMerge: false,
+  inheritCls: false,
 };
 
 /**

@@ -60,6 +60,7 @@ const TABLE = {
   allowIgnoredFilters: [true, false],
   matchByKey: [false, true],
   deepMerge: [true, false],
+  inheritCls: [true, false],
 } satisfies {
   [N in keyof OptionDefaults]: [OptionDefaults[N], OptionDefaults[N]];
 };
@@ -72,6 +73,22 @@ function newNode(defaults: Defaults, storage: Storage = memoryStorage()): Node {
     transport: memory(),
     logLevel: "none",
   });
+}
+
+/** Runs a program of the harness with the options of its node, and a small heap. */
+async function outputOf(program: string, options: object): Promise<string> {
+  const { stdout } = await new Deno.Command(Deno.execPath(), {
+    args: [
+      "run",
+      "-A",
+      `--config=${TEST_CONFIG}`,
+      "--v8-flags=--max-old-space-size=256",
+      import.meta.resolve(`../harness/${program}`),
+      JSON.stringify(options),
+    ],
+    stderr: "inherit",
+  }).output();
+  return new TextDecoder().decode(stdout);
 }
 
 const PROBES: Probes = {
@@ -292,19 +309,14 @@ const PROBES: Probes = {
     return isPartial;
   },
 
+  async inheritCls(defaults, options) {
+    const text = await outputOf("cls_program.ts", { defaults, ...options });
+    assertMatch(text, /^(?:none,none|ada,ada)\n/);
+    return text.startsWith("ada");
+  },
+
   async heapReserve(defaults, options) {
-    const { stdout } = await new Deno.Command(Deno.execPath(), {
-      args: [
-        "run",
-        "-A",
-        `--config=${TEST_CONFIG}`,
-        "--v8-flags=--max-old-space-size=256",
-        import.meta.resolve("../harness/heap_program.ts"),
-        JSON.stringify({ defaults, ...options }),
-      ],
-      stderr: "inherit",
-    }).output();
-    const text = new TextDecoder().decode(stdout);
+    const text = await outputOf("heap_program.ts", { defaults, ...options });
     assertMatch(text, /^(?:keeps|evicts) objects/);
     return text.startsWith("keeps") ? "auto" : RESERVE;
   },
