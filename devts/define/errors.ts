@@ -50,10 +50,12 @@ export interface DefineErrors {
    * class SoldOut extends Error {}
    * const errors = define.errors({ SoldOut });
    * ```
+   *
+   * @param options A number is ignored, as `map` passes one to its callback.
    */
   errors<Classes extends Declarable<Classes>>(
     classes: Classes,
-    options?: {
+    options?: number | {
       /**
        * If true, the errors that arrive are also instances of each class that is declared with the same key and is not
        * mounted, such as the copies that bundlers and hot reloading make.
@@ -68,7 +70,8 @@ export interface DefineErrors {
 /** The number of open nodes that have mounted a class, by its prototype. */
 const mounts = new WeakMap<object, number>();
 
-export const defineErrors: DefineErrors["errors"] = (classes, options) => {
+export const defineErrors: DefineErrors["errors"] = (classes, second) => {
+  const options = typeof second === "number" ? undefined : second;
   const entries = Array.isArray(classes) || typeof classes !== "object"
     ? []
     : Object.entries(propertiesOf(classes));

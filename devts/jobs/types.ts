@@ -93,8 +93,8 @@ export interface JobsOptions extends ObjectsOptions {
    */
   readonly awaitCancelled?: boolean;
   /**
-   * If `false`, `retryAll` and `promoteAll` reject a filter such as `{ key }`, which they cannot apply. If `true`, they
-   * warn, and act on all jobs.
+   * If `false`, `retryAll` and `promoteAll` reject a filter such as `{ key }`, which they cannot apply, and `removeAll`
+   * rejects a bare number. If `true`, they warn, and act on all jobs.
    *
    * @default {false if the node has `defaults: "1.0"`, otherwise true}
    */

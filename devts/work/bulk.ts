@@ -18,7 +18,7 @@ const MAX_TICK_AGE = 60_000;
 export interface BulkCall {
   /** A read and a reversible change refuse nothing. A deletion also refuses a bare number, duration, function or past `Date`. */
   readonly effect: "read" | "reversible" | "change" | "delete";
-  /** If `true`, it refuses nothing, whatever its effect. */
+  /** If `true`, a change refuses nothing. A deletion then accepts a bare number, such as the result of an earlier call. */
   readonly allowIgnoredFilters?: boolean;
   /** The options that it applies. */
   readonly options?: Readonly<Record<string, unknown>>;
@@ -45,16 +45,19 @@ export function checkBulk(
 ): void {
   // `map` and `forEach` end their arguments with an index and the array.
   if (Array.isArray(args.at(-1)) && typeof args.at(-2) === "number") return;
+  // Node.js passes the name and the number of a signal.
+  const isSignal = args.some((arg) =>
+    typeof arg === "string" && arg.startsWith("SIG")
+  );
   const known = Object.keys(options).join(", ");
   const advice = known && `; it takes only { ${known} }`;
   let doubtful = "";
-  const refuses = !allowIgnoredFilters &&
-    (effect === "change" || effect === "delete");
+  const isFinal = effect === "delete";
+  const refuses = isFinal || effect === "change" && !allowIgnoredFilters;
   const report = (given: string, isClear: boolean): void => {
     if (isClear && refuses) throw refusal(what, given + advice);
     doubtful ||= given;
   };
-  const isFinal = effect === "delete";
   for (const [at, arg] of args.entries()) {
     if (Array.isArray(arg) || arg instanceof Set) {
       report("a list", args.length === 1);
@@ -64,7 +67,10 @@ export function checkBulk(
     } else if (typeof arg === "function") {
       report("a function", isFinal);
     } else if (typeof arg === "number" || typeof arg === "bigint") {
-      report(shown(arg), isFinal && arg >= indexes);
+      report(
+        shown(arg),
+        isFinal && !allowIgnoredFilters && !isSignal && arg >= indexes,
+      );
     } else if (isDuration(arg)) {
       report("a duration", isFinal);
     } else if (typeof arg === "string") {

@@ -1,5 +1,8 @@
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { createNode } from "@devts/devts";
 import { propertiesOf } from "@devts/node/internal";
+import { memoryStorage } from "@devts/node/storage";
+import { memory } from "@devts/transport/memory";
 import { jobs } from "../jobs/mod.ts";
 import { topic } from "../topics/mod.ts";
 import { Lab } from "../workflows/tests/_lab.ts";
@@ -36,7 +39,6 @@ Deno.test("a bulk change refuses a filter that it cannot apply, and changes noth
     [queue, "retryAll", "failed", { olderThan: 5 }],
     [queue, "promoteAll", ["a"]],
     [queue, "promoteAll", { limit: 0 }],
-    [consumer, "remove", 0],
     [consumer, "remove", { position: 3 }],
   ];
   for (const one of calls) {
@@ -74,6 +76,28 @@ Deno.test("without defaults, retryAll and promoteAll take an event that looks li
   assertEquals(await call(queue, "promoteAll", { id: "smtp" }), 1);
   assertMatch(lab.log.of("warn").join(), /by `since`, so .* by `id`, so/);
 });
+
+for (const defaults of [undefined, "1.0"] as const) {
+  Deno.test(`a deletion refuses a bare number only with defaults: ${defaults}`, async () => {
+    await using node = createNode({
+      cluster: "test",
+      defaults,
+      storage: memoryStorage(),
+      transport: memory(),
+      logLevel: "none",
+    });
+    const queue = node.use("mails", jobs());
+    const consumer = node.use("orders", topic()).consumer("billing");
+    await node.start();
+    const ends = await Promise.allSettled([
+      call(queue, "removeAll", "done", 20),
+      call(consumer, "remove", 0),
+    ]);
+    const status = defaults ? "rejected" : "fulfilled";
+    assertEquals(ends.map((end) => end.status), [status, status]);
+    await call(consumer, "remove", "SIGTERM", 15);
+  });
+}
 
 Deno.test("pause warns of a filter, and pauses the whole queue", async () => {
   await using lab = new Lab();

@@ -3,6 +3,7 @@
  * variable RUNTIMES: `RUNTIMES=node,bun`. `deno task npm` has to come first.
  */
 import { assert, assertEquals, assertRejects } from "@std/assert";
+import { build, stop } from "esbuild";
 import { createNode } from "@devts/devts";
 import { map } from "@devts/node/state";
 import { createSecret, encodeSecret } from "@devts/protocol/secret";
@@ -223,3 +224,21 @@ async function run(cwd: string, name: string, args: string[]): Promise<void> {
   const decoder = new TextDecoder();
   assertEquals(success, true, decoder.decode(stdout) + decoder.decode(stderr));
 }
+
+Deno.test({
+  name: "the entries for tests and searches bundle for browsers",
+  ignore: runtimes.length === 0,
+  async fn() {
+    const { warnings } = await build({
+      entryPoints: ["testing", "search"].map((name) =>
+        new URL(`../../dist/${name}.js`, import.meta.url).pathname
+      ),
+      bundle: true,
+      platform: "browser",
+      format: "esm",
+      outdir: "unused",
+      write: false,
+    }).finally(stop);
+    assertEquals(warnings, []);
+  },
+});

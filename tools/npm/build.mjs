@@ -25,6 +25,8 @@ const input = {
   // Separate modules: `sqlite()` runs one in a worker, and `npx` the other.
   "_sqlite_worker": fileAt("node/storage/sqlite/worker.ts"),
   _devts: fileAt("tools/npm/_devts.mjs"),
+  // It needs Node.js, so `browser` of the manifest leaves it out of `/testing`.
+  _simulation: fileAt("devts/testing/simulation/search.ts"),
 };
 for (const [entry, path] of Object.entries(readJson("deno.json").exports)) {
   input[entry === "." ? "mod" : entry.slice(2)] = fileAt(path);

@@ -238,7 +238,7 @@ Deno.test("a refinement of Zod that throws is not called asynchronous", () => {
   assertThrows(
     set((text) => new URL(text)),
     TypeError,
-    "has thrown: Invalid URL",
+    "of its schema has thrown: parse the data",
   );
   assertThrows(set(() => Promise.resolve(true)), TypeError, "is asynchronous");
 });

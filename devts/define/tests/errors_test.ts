@@ -230,3 +230,8 @@ Deno.test("define.errors() refuses what it could not recognize", () => {
   // @ts-expect-error: a mistake in JavaScript
   assertThrows(() => define.errors({ Map }), TypeError, "extends Error");
 });
+
+Deno.test("define.errors works as a callback", () => {
+  class Late extends Error {}
+  assertEquals([{ Late }].map(define.errors).length, 1);
+});

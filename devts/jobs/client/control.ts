@@ -420,6 +420,7 @@ export class QueueControl<T, R> {
         checkChoice(`${what}an option`, name, Object.keys(REMOVE_ALL_OPTIONS));
       }
       checkBulk(this.#scope, what, [options, ...others], {
+        ...this.#bulkChange,
         effect: "delete",
         options: REMOVE_ALL_OPTIONS,
         indexes: FILTERS.length,

@@ -1,5 +1,4 @@
 /** The adapter of Knex. */
-import { nextTick } from "node:process";
 import { type Properties, propertiesOf } from "@devts/node/internal";
 import type { Gate } from "./gate.ts";
 import {
@@ -34,7 +33,7 @@ export const KNEX: Library = {
     const close = async (): Promise<void> => {
       await invoke(connection, "end");
       // pg emits "end" in the next tick. Until then, Knex would reuse the connection.
-      await new Promise((resolve) => nextTick(resolve));
+      await new Promise((resolve) => globalThis.process.nextTick(resolve));
     };
     const held = PG.owns(connection) && new HeldConnection(
       connection,

@@ -1,5 +1,4 @@
 /** The adapter of Prisma, which hides its connections, and itself refuses the operations of a closed transaction. */
-import { clearTimeout, setTimeout } from "node:timers";
 import { type Properties, propertiesOf } from "@devts/node/internal";
 import { endedError, Gate } from "./gate.ts";
 import {
@@ -63,7 +62,8 @@ export const PRISMA: Library = {
       const limit = taken ?? NEVER;
       const expiry = new AbortController();
       // As in Prisma, this is real time, also in a test with a virtual clock.
-      const timer = setTimeout(
+      const timers = globalThis.process.getBuiltinModule("node:timers");
+      const timer = timers.setTimeout(
         () => expiry.abort(expiredError(database, limit)),
         limit,
       )
@@ -78,7 +78,7 @@ export const PRISMA: Library = {
           expiresUnseen: taken === undefined,
         }))
         .finally(() => {
-          clearTimeout(timer);
+          timers.clearTimeout(timer);
           ids.delete(txId);
         });
     });

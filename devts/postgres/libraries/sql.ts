@@ -1,5 +1,4 @@
 /** The adapter of postgres.js, and of `Bun.SQL`, which has the same interface. */
-import { channel } from "node:diagnostics_channel";
 import {
   originOfSection,
   outsideSections,
@@ -22,7 +21,7 @@ const SENDING: readonly unknown[] = [...AWAITING, "execute", "forEach", "run"];
 /** The methods that send it later, through `this`. */
 const STREAMING: readonly unknown[] = ["cursor", "readable", "writable"];
 /** Version 4 announces each `begin` of a pool here, in the async context of its caller. */
-const BEGINS = channel("tracing:postgres:transaction:start");
+const BEGINS = "tracing:postgres:transaction:start";
 
 export const SQL: Library = {
   owns: (value) => has(value, "unsafe"),
@@ -157,8 +156,11 @@ function watchBegins(sql: Properties, gate: Gate): () => void {
     const { database } = at(query, "handler", "options");
     if (propertiesOf(message).database === database) gate.onBegin?.();
   }
-  BEGINS.subscribe(onBegin);
-  return () => BEGINS.unsubscribe(onBegin);
+  // Bundles for browsers may contain this file, so it has no import of that module.
+  const begins = globalThis.process
+    .getBuiltinModule("node:diagnostics_channel").channel(BEGINS);
+  begins.subscribe(onBegin);
+  return () => begins.unsubscribe(onBegin);
 }
 
 function never(): Promise<never> {

@@ -1,6 +1,6 @@
 /** Inspects and repairs a consumer through the owner of its topic. */
 import type { Scope } from "@devts/node";
-import { warnOfUnknown } from "@devts/node/internal";
+import { internalsOf, warnOfUnknown } from "@devts/node/internal";
 import type { Remote } from "@devts/node/objects";
 import { pause } from "@devts/routing/clock";
 import { hasTransaction } from "../../work/attempts/checks.ts";
@@ -112,7 +112,10 @@ export class ConsumerControl<T> implements Consumer<T> {
 
   async #remove(others: readonly unknown[]): Promise<boolean> {
     const { scope, head, onMoved } = this.#context;
-    checkBulk(scope, this.#what("remove"), others, { effect: "delete" });
+    checkBulk(scope, this.#what("remove"), others, {
+      effect: "delete",
+      allowIgnoredFilters: internalsOf(scope).node.defaults.allowIgnoredFilters,
+    });
     return await head.remove(this.#name).finally(onMoved);
   }
 
