@@ -129,10 +129,13 @@ function toData(value: unknown): unknown {
     return toData(value.toJSON());
   }
   if (Array.isArray(value)) {
-    return value.map((item) => isData(item) ? toData(item) : null);
+    return Array.from(value, (item) => isData(item) ? toData(item) : null);
   }
   return Object.fromEntries(
-    Object.entries(value).filter(([, item]) => isData(item))
+    // Codecs refuse that key, and any client can put it into its handshake.
+    Object.entries(value).filter(([key, item]) =>
+      key !== "__proto__" && isData(item)
+    )
       .map(([key, item]) => [key, toData(item)]),
   );
 }

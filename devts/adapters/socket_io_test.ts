@@ -88,6 +88,12 @@ Deno.test(
       assertEquals(await Promise.all(both), [news, news]);
     });
 
+    await t.step("holes and the key __proto__ stop no broadcast", async () => {
+      const event = received(bob.client, "odd");
+      ada.io.emit("odd", JSON.parse('{"a":1,"__proto__":2}'), new Array(1));
+      assertEquals(await event, [{ a: 1 }, [null]]);
+    });
+
     await t.step("binary data arrives as such", async () => {
       const event = received(bob.client, "bytes");
       ada.io.emit("bytes", new Uint8Array([0, 1, 2, 3]).subarray(1));

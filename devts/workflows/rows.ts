@@ -202,6 +202,8 @@ export interface EarlierRow {
   readonly verdict: Verdict | "pending";
   /** Time until which it must stay, as its step may still start it again. It is above 0. */
   readonly keepUntil: number;
+  /** The place of its step. */
+  readonly n: number;
 }
 
 /** A step that has begun, or is queued. */

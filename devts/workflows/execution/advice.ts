@@ -193,6 +193,16 @@ export class Advice {
     );
   }
 
+  /** Notes a patch that a retry reaches before the step of a failed child run. */
+  patchedInRetry(name: string, isPatched: boolean): void {
+    const [run, patch] = [quoted(this.#run), quoted(name)];
+    this.#context.scope.logger.warn(
+      isPatched
+        ? `the retry of the run ${run} takes the new branch of the patch ${patch}, although the run had passed it. If that branch replaces its failed child run, the child's finished work may repeat`
+        : `the retry of the run ${run} keeps the old branch of the patch ${patch}, to continue its failed child run. To take the new branch if it fails again, retry with restart: true`,
+    );
+  }
+
   /** Warns of a habit of the function, unless another run has. */
   #warnOnce(habit: string, message: string): void {
     const line = `in the run ${quoted(this.#run)}, ${message}`;

@@ -342,19 +342,18 @@ export class Invocation {
   }
 
   #patched(name: string, isRetired: boolean): boolean {
-    const { run, replay } = this.#parts;
+    const { run, replay, advice } = this.#parts;
     const { answers } = replay.patches;
     const known = answers.get(name);
     if (known !== undefined) return known;
     if (!this.#turns.isActive) throw this.#refuse(name);
     const turn = this.#turn;
     const now = this.#context.scope.wallClock();
-    const added = replay.matchPatch(name, {
-      n: this.#total,
-      turn,
-      now,
-      isRetired,
-    });
+    const added = replay.matchPatch(
+      name,
+      { n: this.#total, turn, now, isRetired },
+      (isPatched) => isRetired || advice.patchedInRetry(name, isPatched),
+    );
     if (added && !this.#isOver) run.own.patch(turn, added);
     return answers.get(name) === true && this.#hasRoom();
   }

@@ -501,3 +501,44 @@ for (const cause of ["is shielded", "is removed"]) {
     assertEquals(await queue.retryAll(), 1);
   });
 }
+
+/** Retries a run after a patch has replaced the step of its failed child. */
+function replacesChild(restart: boolean): (lab: Lab) => Promise<void> {
+  return async (lab) => {
+    let isNew = false;
+    const flow: Workflow<boolean, unknown> = await lab.deploy(
+      async (step, isChild: boolean): Promise<unknown> => {
+        if (isChild) {
+          await step.do("charge", lab.effect("charge"));
+          return await step.do("upload", { attempts: 1 }, () => assert(isNew));
+        }
+        const name = isNew && step.patched("preview") ? "new" : "old";
+        await step.call(name, flow, true);
+        return [name, step.patched("later")];
+      },
+    );
+    const id = await flow.start(false);
+    await lab.clock.advance(MINUTE);
+    isNew = true;
+    await flow.retry(id, { restart });
+    await lab.clock.advance(MINUTE);
+    assertEquals(
+      [(await flow.get(id))?.result, lab.seen.length],
+      restart ? [["new", true], 2] : [["old", true], 1],
+    );
+    const warnings = lab.log.of("warn").filter((line) => /patch/.test(line));
+    assertEquals(warnings.map((line) => /may repeat/.test(line)), [restart]);
+  };
+}
+
+testRule(
+  "a retry without restarts takes no patch that precedes its failed child run",
+  replacesChild(false),
+  { file: "patches.ts", code: " && atEnd()", fault: "" },
+);
+
+testRule("any other retry takes it, and warns", replacesChild(true), {
+  file: "replay.ts",
+  code: "onRetried(isPatched);",
+  fault: "",
+});

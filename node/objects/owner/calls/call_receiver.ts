@@ -175,7 +175,13 @@ export class CallReceiver {
     if (!replyTo) return;
     const max = this.#maxAnswer;
     const reply = hasPromised
-      ? encodeError(new TypeError(whyNotAsync(name, this.#callee.title)))
+      ? encodeError(
+        new TypeError(
+          `${
+            whyNotAsync(name, this.#callee.title)
+          }. This call has started nonetheless, and its changes stay`,
+        ),
+      )
       : encodeResult(encoder, value, max, name, Class);
     // It throws the error, which undoes the call.
     if (!hasPromised && isError(reply)) decodeResult(encoder, reply);
