@@ -139,6 +139,8 @@ export interface Head extends Origin {
   readonly isOrphan?: true | undefined;
   /** `true` if its last retry lets no child run start afresh. */
   readonly forbidsRestarts?: true | undefined;
+  /** The highest `n` of the failed steps whose rows a retry has deleted. The run has passed all patches before them. */
+  readonly passed?: number | undefined;
   /** Time at which it asks its children for their answers. Without it, it has none. */
   readonly askAt?: number | undefined;
 }
@@ -202,8 +204,6 @@ export interface EarlierRow {
   readonly verdict: Verdict | "pending";
   /** Time until which it must stay, as its step may still start it again. It is above 0. */
   readonly keepUntil: number;
-  /** The place of its step. */
-  readonly n: number;
 }
 
 /** A step that has begun, or is queued. */

@@ -109,10 +109,9 @@ function thrownByZod(schema: StandardSchema, value: unknown): TypeError | null {
     return null;
   } catch (cause) {
     if (cause?.constructor?.name === "$ZodAsyncError") return null;
-    // Clients and peers get the message, so it must not show that of the application's error.
+    // Clients and peers get the message and its causes, so the application's error stays out.
     return new TypeError(
       "a refinement or a transform of its schema has thrown: parse the data with that schema to see the error",
-      { cause },
     );
   }
 }

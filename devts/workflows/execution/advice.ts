@@ -193,13 +193,13 @@ export class Advice {
     );
   }
 
-  /** Notes a patch that a retry reaches before the step of a failed child run. */
+  /** Notes a patch that a retry reaches before its failed step. */
   patchedInRetry(name: string, isPatched: boolean): void {
     const [run, patch] = [quoted(this.#run), quoted(name)];
     this.#context.scope.logger.warn(
       isPatched
-        ? `the retry of the run ${run} takes the new branch of the patch ${patch}, although the run had passed it. If that branch replaces its failed child run, the child's finished work may repeat`
-        : `the retry of the run ${run} keeps the old branch of the patch ${patch}, to continue its failed child run. To take the new branch if it fails again, retry with restart: true`,
+        ? `the retry of the run ${run} takes the new branch of the patch ${patch}, although the run had passed it. If that branch replaces the failed step, what that step or its child has done may repeat`
+        : `the retry of the run ${run} keeps the old branch of the patch ${patch}, as the run had passed it. To take the new branch if it fails again, retry with restart: true or --yes`,
     );
   }
 

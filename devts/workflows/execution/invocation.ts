@@ -2,9 +2,17 @@
  * One call of the function of a workflow. It gives the function its `step`, turns each use of that into a `Call`, and
  * settles the promises of the steps that have ended: one in each turn, in their recorded order. It begins no step.
  */
-import { callHandler, quoted } from "@devts/node/internal";
+import { callHandler, internalsOf, quoted } from "@devts/node/internal";
 import { PermanentError } from "../../work/attempts/errors.ts";
-import { hasFailed, INPUT, keptBy, STEP, type StepRow } from "../rows.ts";
+import {
+  hasFailed,
+  HEAD,
+  type Head,
+  INPUT,
+  keptBy,
+  STEP,
+  type StepRow,
+} from "../rows.ts";
 import type { Controls, WorkflowContext } from "../run/context.ts";
 import type { RunError, Step } from "../types.ts";
 import {
@@ -342,7 +350,7 @@ export class Invocation {
   }
 
   #patched(name: string, isRetired: boolean): boolean {
-    const { run, replay, advice } = this.#parts;
+    const { run, replay } = this.#parts;
     const { answers } = replay.patches;
     const known = answers.get(name);
     if (known !== undefined) return known;
@@ -352,10 +360,22 @@ export class Invocation {
     const added = replay.matchPatch(
       name,
       { n: this.#total, turn, now, isRetired },
-      (isPatched) => isRetired || advice.patchedInRetry(name, isPatched),
+      () => isRetired || this.#takesPatch(name),
     );
     if (added && !this.#isOver) run.own.patch(turn, added);
     return answers.get(name) === true && this.#hasRoom();
+  }
+
+  /** Answers a patch at the end of the history. Only a run that a retry has set back can have passed it. */
+  #takesPatch(name: string): boolean {
+    const { run, advice } = this.#parts;
+    const { passed = 0, forbidsRestarts } = run.store.get<Head>(HEAD) ?? {};
+    if (this.#total >= passed) return true;
+    // Without `defaults`, the command line forbids restarts too, and has always taken the new branch.
+    const { restart } = internalsOf(this.#context.scope).node.defaults;
+    const isPatched = restart || !forbidsRestarts;
+    advice.patchedInRetry(name, isPatched);
+    return isPatched;
   }
 
   #report(value: unknown): void {

@@ -4,16 +4,7 @@
  */
 import { quoted } from "@devts/node/internal";
 import type { KeyStore } from "@devts/node/objects/internal";
-import {
-  EARLIER,
-  type EarlierRow,
-  HEAD,
-  type Head,
-  lastOrderOf,
-  STEP,
-  type StepRow,
-  titleOf,
-} from "../rows.ts";
+import { lastOrderOf, STEP, type StepRow, titleOf } from "../rows.ts";
 import type { RunError } from "../types.ts";
 import type { Call } from "./calls.ts";
 import type { Outcome } from "./executed_run.ts";
@@ -32,10 +23,8 @@ export class Replay {
   readonly #counts = new Map<string, number>();
   /** The first step that the function has asked for, and that the history lacks. */
   #firstNew: Call | null = null;
-  readonly #store: KeyStore;
 
   constructor(store: KeyStore) {
-    this.#store = store;
     for (const [key, row] of store.entries<StepRow>(STEP)) this.add(key, row);
     this.storedOrder = lastOrderOf(this.#unasked);
   }
@@ -67,25 +56,13 @@ export class Replay {
     return true;
   }
 
-  /**
-   * Notes the first call of `step.patched` with a name. Returns its row if that is new.
-   *
-   * A retry deletes the row of a failed step, so the run seems not to have passed a patch just before it. If that step
-   * has a child run, the new branch could repeat the child's work. `onRetried` learns of that case.
-   */
+  /** Notes the first call of `step.patched` with a name. Returns its row if that is new. */
   matchPatch(
     name: string,
     place: Place,
-    onRetried: (isPatched: boolean) => void,
+    atEnd: () => boolean,
   ): KeyedRow | null {
-    return this.patches.decide(name, this.#unasked, place, () => {
-      const hasPassed = this.#store.entries<EarlierRow>(EARLIER)
-        .some(([, { child, n }]) => child.kind === "run" && n > place.n);
-      if (!hasPassed) return true;
-      const isPatched = !this.#store.get<Head>(HEAD)?.forbidsRestarts;
-      onRetried(isPatched);
-      return isPatched;
-    });
+    return this.patches.decide(name, this.#unasked, place, atEnd);
   }
 
   /** Says how the code differs from the history. `waiting` is a step that the function has asked for. */

@@ -33,7 +33,6 @@ export function noteEarlier(run: StoredRun, key: string, row: StepRow): void {
     // The cancel has left it unhandled, as its compensation may have failed.
     verdict: row.child.cancelledBy === "run" ? "unhandled" : "pending",
     keepUntil: Math.max(1, run.keepsChildrenUntil),
-    n: row.n,
   };
   run.store.set(EARLIER + key, earlier);
   run.update({ hasFailedChild: true });

@@ -77,6 +77,7 @@ function reopenSteps(run: StoredRun): string {
     if (row.isRetriable) {
       run.store.delete(key);
       run.store.set(RETRIED + key, roundAfter(row) ?? true);
+      if (row.n > (run.head?.passed ?? 0)) run.update({ passed: row.n });
     } else if (!row.isLost) kept.push(quoted(titleOf(key)));
   }
   if (kept.length === 0) return "";

@@ -1,7 +1,7 @@
 /** A retry of a run neither repeats nor forgets the work of its children. */
 import { assert, assertEquals } from "@std/assert";
 import { type Jobs, jobs } from "../../jobs/mod.ts";
-import { type Workflow, workflow } from "../mod.ts";
+import { type Step, type Workflow, workflow } from "../mod.ts";
 import { SAFE } from "../rule_sets.ts";
 import { testRule } from "./_faults.ts";
 import { HOUR, Lab, MINUTE } from "./_lab.ts";
@@ -502,19 +502,27 @@ for (const cause of ["is shielded", "is removed"]) {
   });
 }
 
-/** Retries a run after a patch has replaced the step of its failed child. */
-function replacesChild(restart: boolean): (lab: Lab) => Promise<void> {
+/** Retries a run after a patch has replaced its failed step. Expects the answer of that patch, and a warning. */
+function replacesStep(
+  kind: "child" | "do",
+  defaults: Lab["defaults"],
+  restart: boolean,
+  isPatched: boolean,
+): (lab: Lab) => Promise<void> {
   return async (lab) => {
+    lab.defaults = defaults;
     let isNew = false;
+    const upload = (step: Step, name: string): Promise<void> =>
+      step.do(name, { attempts: 1 }, () => assert(isNew));
     const flow: Workflow<boolean, unknown> = await lab.deploy(
       async (step, isChild: boolean): Promise<unknown> => {
-        if (isChild) {
-          await step.do("charge", lab.effect("charge"));
-          return await step.do("upload", { attempts: 1 }, () => assert(isNew));
-        }
-        const name = isNew && step.patched("preview") ? "new" : "old";
-        await step.call(name, flow, true);
-        return [name, step.patched("later")];
+        if (isChild) return await upload(step, "upload");
+        const answer = isNew && step.patched("preview");
+        const name = answer ? "new" : "old";
+        await (kind === "do"
+          ? upload(step, name)
+          : step.call(name, flow, true));
+        return [answer, step.patched("later")];
       },
     );
     const id = await flow.start(false);
@@ -522,23 +530,36 @@ function replacesChild(restart: boolean): (lab: Lab) => Promise<void> {
     isNew = true;
     await flow.retry(id, { restart });
     await lab.clock.advance(MINUTE);
-    assertEquals(
-      [(await flow.get(id))?.result, lab.seen.length],
-      restart ? [["new", true], 2] : [["old", true], 1],
-    );
+    assertEquals((await flow.get(id))?.result, [isPatched, true]);
     const warnings = lab.log.of("warn").filter((line) => /patch/.test(line));
-    assertEquals(warnings.map((line) => /may repeat/.test(line)), [restart]);
+    assertEquals(warnings.map((line) => /may repeat/.test(line)), [isPatched]);
   };
 }
 
 testRule(
-  "a retry without restarts takes no patch that precedes its failed child run",
-  replacesChild(false),
+  "with defaults, a retry continues its child instead of taking a patch",
+  replacesStep("child", "1.0", false, false),
   { file: "patches.ts", code: " && atEnd()", fault: "" },
 );
 
-testRule("any other retry takes it, and warns", replacesChild(true), {
-  file: "replay.ts",
-  code: "onRetried(isPatched);",
-  fault: "",
+testRule("it repeats a `do` too", replacesStep("do", "1.0", false, false), {
+  file: "retry.ts",
+  code: "run.update({ passed: row.n })",
+  fault: "{}",
 });
+
+testRule("`restart` takes the patch", replacesStep("do", "1.0", true, true), {
+  file: "invocation.ts",
+  code: "restart || !forbidsRestarts",
+  fault: "restart",
+});
+
+testRule(
+  "so does any retry without defaults",
+  replacesStep("child", undefined, false, true),
+  {
+    file: "invocation.ts",
+    code: "restart || !forbidsRestarts",
+    fault: "!forbidsRestarts",
+  },
+);
