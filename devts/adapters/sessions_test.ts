@@ -294,18 +294,17 @@ Deno.test("with defaults, sessions() mixes no values of two requests that change
     const club = { id: "club", role: "viewer" };
     const own = { id: "own", role: "admin", isOwner: true };
     const bank = { id: "bank", role: "viewer" };
-    assertEquals(await afterBoth(club, own, bank), bank);
     assertEquals(
       await afterBoth({ team: club }, { team: own }, { team: bank }),
       { team: bank },
     );
     const half = { coupons: ["HALF"] };
     assertEquals(await afterBoth({ coupons: [] }, half, half), half);
-    // Other fields stay, also beside an equal change, or a renewed cookie.
+    // Other fields stay, so a slow request undoes no logout.
     assertEquals(
       await afterBoth(
         { cookie: 0, _data: { user: "ada" } },
-        { cookie: 1, _data: { flash: {} } },
+        { cookie: 1, _data: { flash: ["Bye"] } },
         { cookie: 2, _data: { user: "ada", flash: {}, theme: "dark" } },
       ),
       { cookie: 2, _data: { flash: {}, theme: "dark" } },

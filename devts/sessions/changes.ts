@@ -50,44 +50,23 @@ export function changesBetween(
   return [{ path, value: after }];
 }
 
-/** The changes of a request. With `base`, the session that it has read, they are not merged with a conflicting one. */
-export interface Changes {
-  readonly changes: readonly Change[];
-  readonly base?: Json;
-}
-
-/** Returns true for a change of what the middlewares renew in each request. */
-function isRenewal({ path: [name] }: Change): boolean {
-  return name === "cookie" || name === "_accessed" || name === "_expire";
-}
-
-/** Returns changes that replace whole fields of a session. Hono keeps those in `_data`. */
-export function fieldsBetween(before: Json, after: Json): Changes {
-  const all = changesBetween(before, after);
+/**
+ * Returns changes that replace whole fields of a session. Hono keeps those in `_data`. A `cookie` is merged, as each
+ * request renews its expiry.
+ */
+export function fieldsBetween(before: Json, after: Json): Change[] {
   const fields = new Map<string, Change>();
-  for (const change of all.filter((one) => !isRenewal(one))) {
-    const path = change.path.slice(0, change.path[0] === "_data" ? 2 : 1);
+  for (const change of changesBetween(before, after)) {
+    const [name] = change.path;
+    const depth = name === "_data" || name === "cookie" ? 2 : 1;
+    const path = change.path.slice(0, depth);
     const value = valueAt(after, path);
     fields.set(
       JSON.stringify(path),
       value === undefined ? { path, isDeleted: true } : { path, value },
     );
   }
-  const changes = [...all.filter(isRenewal), ...fields.values()];
-  return fields.size > 0 ? { changes, base: before } : { changes };
-}
-
-/** Returns true if another request has given one of these fields another value since `base` was read. */
-export function conflicts(
-  stored: Json,
-  base: Json,
-  changes: readonly Change[],
-): boolean {
-  return changes.some((change) => {
-    const now = valueAt(stored, change.path);
-    return !isRenewal(change) && !isSame(now, valueAt(base, change.path)) &&
-      !isSame(now, "value" in change ? change.value : undefined);
-  });
+  return [...fields.values()];
 }
 
 /**

@@ -1,11 +1,16 @@
 /** Saves that depend on a stored value, for middlewares that keep the id of a session across a login. */
-import { type Json, valueAt } from "./changes.ts";
+import { type Change, type Json, valueAt } from "./changes.ts";
 
 /** The stored data must have one of these values at a path; `null` stands for none. */
 export interface Condition {
   readonly path: readonly string[];
   readonly oneOf: readonly (string | null)[];
 }
+
+/** New data for a whole session, or changes to it. */
+export type Save =
+  | { readonly data: Json }
+  | { readonly changes: readonly Change[] };
 
 /** Name of the method of {@linkcode ConditionalSaves}, which only the adapters call. */
 export const SAVE_IF = Symbol("saveIf");

@@ -28,9 +28,7 @@ import { checkChoice } from "../work/attempts/checks.ts";
 import {
   applyChanges,
   type Change,
-  type Changes,
   changesBetween,
-  conflicts,
   fieldsBetween,
   GRAIN,
   isObject,
@@ -40,6 +38,7 @@ import {
   type Condition,
   type ConditionalSaves,
   meets,
+  type Save,
   SAVE_IF,
 } from "./conditional.ts";
 
@@ -59,7 +58,7 @@ export interface SessionsOptions extends ObjectsOptions {
   /**
    * Decides what happens if concurrent requests change the same field of a session. With `true`, their objects and
    * arrays are merged, which can give a value that no request has written, such as one team with the role in another.
-   * With `false`, the later request stores its whole session.
+   * With `false`, the last save replaces the whole field.
    *
    * @default {false if the node has `defaults: "1.0"`, otherwise true}
    */
@@ -124,7 +123,7 @@ export interface Sessions {
    * if (before) await all.change(id, before, { ...before, theme: "dark" }, 3_600_000);
    * ```
    *
-   * @param before All the data that the request got.
+   * @param before The data that the request got.
    * @param after The data as it is now: a changed copy of `before`.
    * @param ttl Time without a request after which it expires, in ms. With 0 or less, it ends now.
    * @returns Resolves to false if the session has ended.
@@ -182,10 +181,7 @@ export function sessions(options: SessionsOptions = {}): Behaviour<Sessions> {
     warnOfOptions(scope, options, OPTIONS);
     const deepMerge = options.deepMerge ??
       internalsOf(scope).node.defaults.deepMerge;
-    const between = (before: Json, after: Json): Changes =>
-      deepMerge
-        ? { changes: changesBetween(before, after) }
-        : fieldsBetween(before, after);
+    const between = deepMerge ? changesBetween : fieldsBetween;
     const all = scope.use(
       "all",
       secretObjects(sessionClass(scope.wallClock), options, nameOfSession),
@@ -229,13 +225,13 @@ export function sessions(options: SessionsOptions = {}): Behaviour<Sessions> {
             );
           }
           if (!isKey(id)) return false;
-          const { changes, base } = between(before, after);
-          return await all.get(id).change(changes, clamped(ttl), base);
+          const changes = between(before, after);
+          return await all.get(id).change(changes, clamped(ttl));
         })()),
       end: (id) => isKey(id) ? all.get(id).end() : Promise.resolve(),
       async [SAVE_IF](id, condition, before, data, ttl) {
         checkTtl(ttl);
-        const save = before ? between(before, data) : { data };
+        const save = before ? { changes: between(before, data) } : { data };
         return isKey(id) &&
           await all.get(id).saveIf(condition, save, clamped(ttl));
       },
@@ -301,13 +297,11 @@ class WebSession extends KeyedObject {
     this.#extend(ttl);
   }
 
-  /** Version 0.7.0 ignores `base`, so it replaces only the changed fields. */
-  change(changes: readonly Change[], ttl: number, base?: Json): boolean {
+  change(changes: readonly Change[], ttl: number): boolean {
     const data = this.read();
     if (data === null) return false;
     if (changes.length > 0) {
-      const old = base && conflicts(data, base, changes) ? base : data;
-      this.store.set("data", applyChanges(old, changes));
+      this.store.set("data", applyChanges(data, changes));
     }
     if (this.store.get("ttl") !== ttl) this.store.set("ttl", ttl);
     this.#extend(ttl);
@@ -315,14 +309,10 @@ class WebSession extends KeyedObject {
   }
 
   /** Saves if a condition holds. */
-  saveIf(
-    condition: Condition,
-    save: Changes | { readonly data: Json },
-    ttl: number,
-  ): boolean {
+  saveIf(condition: Condition, save: Save, ttl: number): boolean {
     const data = this.read();
     if (data === null || !meets(data, condition)) return false;
-    if ("changes" in save) return this.change(save.changes, ttl, save.base);
+    if ("changes" in save) return this.change(save.changes, ttl);
     this.create(save.data, ttl);
     return true;
   }
