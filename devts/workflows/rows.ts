@@ -139,8 +139,8 @@ export interface Head extends Origin {
   readonly isOrphan?: true | undefined;
   /** `true` if its last retry lets no child run start afresh. */
   readonly forbidsRestarts?: true | undefined;
-  /** The highest `n` of the failed steps whose rows a retry has deleted. The run has passed all patches before them. */
-  readonly passed?: number | undefined;
+  /** The last step whose row a retry has deleted, and the highest `order` that was left. The run has passed the patches before it. */
+  readonly reopened?: { readonly key: string; readonly order: number };
   /** Time at which it asks its children for their answers. Without it, it has none. */
   readonly askAt?: number | undefined;
 }

@@ -395,7 +395,10 @@ export class Execution {
     return { name: "end", outcome: { state: "cancelled" } };
   }
 
-  /** Reports the shielded steps that a run leaves behind after a cancel. A failed run reports its error instead. */
+  /**
+   * Reports the shielded steps that a run leaves behind after a cancel. A failed run reports its error instead.
+   * Nobody awaits this, so the run has ended before the function gets a further turn.
+   */
   async #checkCutOff({ error }: Outcome): Promise<void> {
     const journal = this.#journal;
     if (error || !journal.hasCancelled) return;

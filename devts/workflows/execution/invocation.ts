@@ -368,9 +368,9 @@ export class Invocation {
 
   /** Answers a patch at the end of the history. Only a run that a retry has set back can have passed it. */
   #takesPatch(name: string): boolean {
-    const { run, advice } = this.#parts;
-    const { passed = 0, forbidsRestarts } = run.store.get<Head>(HEAD) ?? {};
-    if (this.#total >= passed) return true;
+    const { run, replay, advice } = this.#parts;
+    if (!replay.hasPassed(this.#turn)) return true;
+    const { forbidsRestarts } = run.store.get<Head>(HEAD) ?? {};
     // Without `defaults`, the command line forbids restarts too, and has always taken the new branch.
     const { restart } = internalsOf(this.#context.scope).node.defaults;
     const isPatched = restart || !forbidsRestarts;

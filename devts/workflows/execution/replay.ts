@@ -4,7 +4,14 @@
  */
 import { quoted } from "@devts/node/internal";
 import type { KeyStore } from "@devts/node/objects/internal";
-import { lastOrderOf, STEP, type StepRow, titleOf } from "../rows.ts";
+import {
+  HEAD,
+  type Head,
+  lastOrderOf,
+  STEP,
+  type StepRow,
+  titleOf,
+} from "../rows.ts";
 import type { RunError } from "../types.ts";
 import type { Call } from "./calls.ts";
 import type { Outcome } from "./executed_run.ts";
@@ -23,15 +30,23 @@ export class Replay {
   readonly #counts = new Map<string, number>();
   /** The first step that the function has asked for, and that the history lacks. */
   #firstNew: Call | null = null;
+  /** The step that a retry has reopened, until the function asks for it. */
+  #reopened: Head["reopened"];
 
   constructor(store: KeyStore) {
     for (const [key, row] of store.entries<StepRow>(STEP)) this.add(key, row);
     this.storedOrder = lastOrderOf(this.#unasked);
+    this.#reopened = store.get<Head>(HEAD)?.reopened;
   }
 
   /** Number of rows that the function has not asked for yet. */
   get left(): number {
     return this.#unasked.size;
+  }
+
+  /** Returns true if the run had got beyond this point of a turn, before a retry deleted its failed steps. */
+  hasPassed(turn: number): boolean {
+    return this.#reopened !== undefined && turn <= this.#reopened.order;
   }
 
   /** Adds a row that the function must ask for, unless it is that of a retired patch. */
@@ -44,6 +59,7 @@ export class Replay {
     const count = (this.#counts.get(name) ?? 0) + 1;
     this.#counts.set(name, count);
     const key = `${STEP}${name}#${count}`;
+    if (key === this.#reopened?.key) this.#reopened = undefined;
     return { key, row: this.#unasked.get(key) ?? null };
   }
 

@@ -5,6 +5,7 @@ import { roundAfter } from "../execution/children.ts";
 import {
   hasFailed,
   type Head,
+  lastOrderOf,
   RETRIED,
   STEP,
   type StepRow,
@@ -70,6 +71,7 @@ export function reopenRun(
 /** Prepares the failed steps for a retry. Returns a note on those that stay failed. */
 function reopenSteps(run: StoredRun): string {
   const kept: string[] = [];
+  let last = { key: "", n: 0 };
   for (const [key, row] of run.store.entries<StepRow>(STEP)) {
     noteEarlier(run, key, row);
     if (row.kind === "patched" && row.isRetriable) run.store.delete(key);
@@ -77,8 +79,12 @@ function reopenSteps(run: StoredRun): string {
     if (row.isRetriable) {
       run.store.delete(key);
       run.store.set(RETRIED + key, roundAfter(row) ?? true);
-      if (row.n > (run.head?.passed ?? 0)) run.update({ passed: row.n });
+      if (row.n > last.n) last = { key, n: row.n };
     } else if (!row.isLost) kept.push(quoted(titleOf(key)));
+  }
+  if (last.key) {
+    const order = lastOrderOf(run.store.entries<StepRow>(STEP));
+    run.update({ reopened: { key: last.key, order } });
   }
   if (kept.length === 0) return "";
   const more = kept.length > 1 ? ` and ${kept.length - 1} more` : "";

@@ -544,8 +544,8 @@ testRule(
 
 testRule("it repeats a `do` too", replacesStep("do", "1.0", false, false), {
   file: "retry.ts",
-  code: "run.update({ passed: row.n })",
-  fault: "{}",
+  code: "if (last.key)",
+  fault: "if (false)",
 });
 
 testRule("`restart` takes the patch", replacesStep("do", "1.0", true, true), {
@@ -563,3 +563,46 @@ testRule(
     fault: "!forbidsRestarts",
   },
 );
+
+/** Retries a run whose new code has a patch after the failed step, which may have a new name. */
+function patchesAfter(
+  name: string,
+  isAwaited: boolean,
+): (lab: Lab) => Promise<void> {
+  return async (lab) => {
+    lab.defaults = "1.0";
+    let isNew = false;
+    const flow = await lab.deploy(async (step) => {
+      if (!isNew) step.patched("old", { retired: true });
+      const paid = step.do(
+        isNew ? name : "pay",
+        { attempts: 1 },
+        () => assert(isNew),
+      );
+      if (isAwaited) await paid;
+      return await Promise.all([isNew && step.patched("check"), paid]);
+    });
+    const id = await flow.start();
+    await lab.clock.advance(MINUTE);
+    isNew = true;
+    await flow.retry(id);
+    await lab.clock.advance(MINUTE);
+    assertEquals((await flow.get(id))?.result?.[0], true);
+  };
+}
+
+testRule(
+  "a retry takes a patch after its failed step",
+  patchesAfter("pay", false),
+  {
+    file: "replay.ts",
+    code: "key === this.#reopened?.key",
+    fault: "false",
+  },
+);
+
+testRule("it does so if that step is renamed", patchesAfter("charge", true), {
+  file: "replay.ts",
+  code: "turn <= this.#reopened.order",
+  fault: "true",
+});
