@@ -605,7 +605,7 @@ export function isChosenByNetwork(payload: Uint8Array): boolean {
   let isChosen = false;
   const nothing = (): void => {};
   readBatch(payload, {
-    resolve: nothing,
+    resolve: (name) => name,
     extras: (start, end) => isChosen ||= isByNetwork(payload, start, end),
     event: nothing,
     reply: nothing,

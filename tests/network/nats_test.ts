@@ -1,5 +1,8 @@
 /** Nodes that communicate through a real NATS server. */
+import { assertEquals } from "@std/assert";
 import { createNode, type Node } from "@devts/devts";
+import { memoryStorage } from "@devts/devts/storage";
+import { topic } from "@devts/devts/topics";
 import { natsRouter } from "@devts/routing/nats";
 import { seededRandom } from "@devts/routing/testing";
 import { NatsServer, SERVER } from "../../routing/nats/_nats_server.ts";
@@ -35,6 +38,62 @@ Deno.test({
     for (let seed = FROM; seed < FROM + rounds(1); seed++) {
       await sendInOrder(server.url, seed);
     }
+  },
+});
+
+Deno.test({
+  name: "topics work again after NATS was away until all members had left",
+  ignore,
+  async fn() {
+    await using server = await NatsServer.start();
+    await using stack = new AsyncDisposableStack();
+    const voters = ["a", "b", "c"];
+    const nodes = voters.map((id) =>
+      stack.use(createNode({
+        cluster: "shop",
+        id,
+        voters,
+        storage: memoryStorage(),
+        router: natsRouter({ servers: server.url, cluster: "shop" }),
+        logger: QUIET,
+      }))
+    );
+    const topics = nodes.flatMap((node) =>
+      [..."012345"].map((name) => node.use(name, topic<null>()))
+    );
+    const publish = (): Promise<unknown>[] =>
+      topics.map((one) => one.publish(null));
+    await Promise.all(nodes.map((node) => node.join()));
+    await Promise.all(publish());
+    await server.kill();
+    while (nodes.some(({ members }) => members.size > 0)) {
+      for (const one of publish()) one.catch(() => {});
+      await pause(500);
+    }
+    await server.restart();
+    await Promise.all(nodes.map((node) => node.ready({ members: 2 })));
+    await Promise.all(publish());
+  },
+});
+
+Deno.test({
+  name: "a delivery through NATS is not reported as lost",
+  ignore,
+  async fn() {
+    await using server = await NatsServer.start();
+    const create = (): Node =>
+      createNode({
+        cluster: "shop",
+        router: natsRouter({ servers: server.url, cluster: "shop" }),
+        logger: QUIET,
+      });
+    await using a = create();
+    await using b = create();
+    b.on("render", () => {}, { group: "pdf" });
+    await Promise.all([a.join(), b.join()]);
+    await a.ready({ handles: "render" });
+    await a.deliver("render");
+    assertEquals(b.counters.violations, 0);
   },
 });
 

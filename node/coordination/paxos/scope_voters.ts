@@ -119,6 +119,10 @@ export function voterRegisters(
   countMissing();
   scope.onSystem("join", countMissing);
   scope.onSystem("leave", countMissing);
+  // Until its handlers are known, a member may count as a guest.
+  internals.node.followHandlers(() => {
+    if (counters.missingVoters > 0) countMissing();
+  }, scope.signal);
   return registers;
 }
 

@@ -51,6 +51,12 @@ export class HostMonitor implements LivenessFollower {
       return null;
     });
     this.#followStandIns(scope);
+    // A member without a direct link counts as a guest until its handlers are known, which can be after its `join`.
+    internalsOf(scope).node.followHandlers((id) => {
+      const isMissed = (host: string): boolean =>
+        nodeOf(host) === id && !this.#alive.has(host);
+      if (this.#hosts.some(isMissed) && this.liveness.has(id)) this.changed();
+    }, scope.signal);
   }
 
   /** A stand-in handles no calls. A node that drains announces no events at all, and stays what it was. */
