@@ -300,6 +300,19 @@ Deno.test("with defaults, sessions() mixes no values of two requests that change
     );
     const half = { coupons: ["HALF"] };
     assertEquals(await afterBoth({ coupons: [] }, half, half), half);
+    // An edit of a deleted object does not bring it back.
+    for (const out of [{}, { team: null }]) {
+      assertEquals(await afterBoth({ team: club }, out, { team: own }), out);
+    }
+    const hono = (value: unknown): Json => ({ _data: { team: { value } } });
+    assertEquals(
+      await afterBoth(hono(club), hono(own), hono(bank)),
+      hono(bank),
+    );
+    assertEquals(
+      await afterBoth(hono(club), hono(null), hono(own)),
+      hono(null),
+    );
     // Other fields stay, so a slow request undoes no logout.
     assertEquals(
       await afterBoth(

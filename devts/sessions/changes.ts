@@ -10,10 +10,17 @@ import { isSameBytes } from "@devts/node/internal";
  */
 export const GRAIN = 20;
 
-/** A change at a path. `append` adds to the end of an array. `added` is new, unless another request was first. */
+/**
+ * A change at a path. `append` adds to the end of an array. `added` is new, unless another request was first.
+ * `isEdit` marks a changed copy of an object, which only replaces an object. Version 0.7.0 ignores that mark.
+ */
 export type Change =
   | { readonly path: readonly string[]; readonly added: unknown }
-  | { readonly path: readonly string[]; readonly value: unknown }
+  | {
+    readonly path: readonly string[];
+    readonly value: unknown;
+    readonly isEdit?: boolean;
+  }
   | { readonly path: readonly string[]; readonly append: readonly unknown[] }
   | { readonly path: readonly string[]; readonly isDeleted: true };
 
@@ -51,19 +58,20 @@ export function changesBetween(
 }
 
 /**
- * Returns changes that replace whole fields of a session. Hono keeps those in `_data`. A `cookie` is merged, as each
+ * Returns changes that replace whole fields of a session. Hono keeps each in `_data[name].value`. A `cookie` is merged, as each
  * request renews its expiry.
  */
 export function fieldsBetween(before: Json, after: Json): Change[] {
   const fields = new Map<string, Change>();
   for (const change of changesBetween(before, after)) {
     const [name] = change.path;
-    const depth = name === "_data" || name === "cookie" ? 2 : 1;
+    const depth = name === "_data" ? 3 : name === "cookie" ? 2 : 1;
     const path = change.path.slice(0, depth);
     const value = valueAt(after, path);
+    const isEdit = change.path.length > path.length;
     fields.set(
       JSON.stringify(path),
-      value === undefined ? { path, isDeleted: true } : { path, value },
+      value === undefined ? { path, isDeleted: true } : { path, value, isEdit },
     );
   }
   return [...fields.values()];
@@ -117,7 +125,10 @@ function applied(
   if ("added" in change) {
     return { ...object, [name]: merged(old, change.added) };
   }
-  if ("value" in change) return { ...object, [name]: change.value };
+  if ("value" in change) {
+    const isGone = change.isEdit && !isObject(old);
+    return isGone ? object : { ...object, [name]: change.value };
+  }
   const list = Array.isArray(old) ? old : [];
   return { ...object, [name]: [...list, ...change.append] };
 }

@@ -198,8 +198,8 @@ export class Advice {
     const [run, patch] = [quoted(this.#run), quoted(name)];
     this.#context.scope.logger.warn(
       isPatched
-        ? `the retry of the run ${run} takes the new branch of the patch ${patch}, although the run had passed it. If that branch replaces the failed step, what that step or its child has done may repeat`
-        : `the retry of the run ${run} keeps the old branch of the patch ${patch}, as the run had passed it. To take the new branch if it fails again, retry with restart: true or --yes`,
+        ? `the retry of the run ${run} takes the new branch of the patch ${patch}, although the run may have passed it. If that branch replaces the failed step, what that step or its child has done may repeat`
+        : `the retry of the run ${run} keeps the old branch of the patch ${patch}, as the run may have passed it. To take the new branch if it fails again, retry with restart: true or --yes`,
     );
   }
 
