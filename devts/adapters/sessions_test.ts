@@ -313,6 +313,10 @@ Deno.test("with defaults, sessions() mixes no values of two requests that change
       await afterBoth(hono(club), hono(null), hono(own)),
       hono(null),
     );
+    assertEquals(
+      await afterBoth(hono("old"), { _data: {} }, hono("new")),
+      hono("new"),
+    );
     // Other fields stay, so a slow request undoes no logout.
     assertEquals(
       await afterBoth(

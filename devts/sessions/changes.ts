@@ -12,14 +12,14 @@ export const GRAIN = 20;
 
 /**
  * A change at a path. `append` adds to the end of an array. `added` is new, unless another request was first.
- * `isEdit` marks a changed copy of an object, which only replaces an object. Version 0.7.0 ignores that mark.
+ * A change that `edits` an object is dropped unless that path still has one. Version 0.7.0 ignores that field.
  */
 export type Change =
   | { readonly path: readonly string[]; readonly added: unknown }
   | {
     readonly path: readonly string[];
     readonly value: unknown;
-    readonly isEdit?: boolean;
+    readonly edits?: readonly string[];
   }
   | { readonly path: readonly string[]; readonly append: readonly unknown[] }
   | { readonly path: readonly string[]; readonly isDeleted: true };
@@ -58,20 +58,23 @@ export function changesBetween(
 }
 
 /**
- * Returns changes that replace whole fields of a session. Hono keeps each in `_data[name].value`. A `cookie` is merged, as each
- * request renews its expiry.
+ * Returns changes that replace whole fields of a session. Hono keeps those in `_data`, each as `{ value, flash }`.
+ * A `cookie` is merged, as each request renews its expiry.
  */
 export function fieldsBetween(before: Json, after: Json): Change[] {
   const fields = new Map<string, Change>();
   for (const change of changesBetween(before, after)) {
     const [name] = change.path;
-    const depth = name === "_data" ? 3 : name === "cookie" ? 2 : 1;
-    const path = change.path.slice(0, depth);
+    const isNested = name === "_data" || name === "cookie";
+    const path = change.path.slice(0, isNested ? 2 : 1);
+    const edits = name === "_data" ? [...path, "value"] : path;
+    const isEdit = change.path.length > edits.length;
     const value = valueAt(after, path);
-    const isEdit = change.path.length > path.length;
     fields.set(
       JSON.stringify(path),
-      value === undefined ? { path, isDeleted: true } : { path, value, isEdit },
+      value === undefined
+        ? { path, isDeleted: true }
+        : { path, value, ...isEdit && { edits } },
     );
   }
   return [...fields.values()];
@@ -90,6 +93,8 @@ export function applyChanges(before: Json, changes: readonly Change[]): Json {
   );
   let after = before;
   for (const change of changes) {
+    const edits = "edits" in change && change.edits;
+    if (edits && !isObject(valueAt(before, edits))) continue;
     const { path } = change;
     const isReplacing = "added" in change && replaced.has(parentOf(change));
     const made = isReplacing ? { path, value: change.added } : change;
@@ -125,10 +130,7 @@ function applied(
   if ("added" in change) {
     return { ...object, [name]: merged(old, change.added) };
   }
-  if ("value" in change) {
-    const isGone = change.isEdit && !isObject(old);
-    return isGone ? object : { ...object, [name]: change.value };
-  }
+  if ("value" in change) return { ...object, [name]: change.value };
   const list = Array.isArray(old) ? old : [];
   return { ...object, [name]: [...list, ...change.append] };
 }
