@@ -3,10 +3,10 @@
  * variable RUNTIMES: `RUNTIMES=node,bun`. `deno task npm` has to come first.
  */
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { build, stop } from "esbuild";
 import { createNode } from "@devts/devts";
 import { map } from "@devts/node/state";
 import { createSecret, encodeSecret } from "@devts/protocol/secret";
+import { TEST_CONFIG } from "../../tools/members.ts";
 
 const PROGRAM =
   new URL("../harness/package_program.ts", import.meta.url).pathname;
@@ -229,16 +229,16 @@ Deno.test({
   name: "the entries for tests and searches bundle for browsers",
   ignore: runtimes.length === 0,
   async fn() {
-    const { warnings } = await build({
-      entryPoints: ["testing", "search"].map((name) =>
-        new URL(`../../dist/${name}.js`, import.meta.url).pathname
-      ),
-      bundle: true,
-      platform: "browser",
-      format: "esm",
-      outdir: "unused",
-      write: false,
-    }).finally(stop);
-    assertEquals(warnings, []);
+    for (const name of ["testing", "search"]) {
+      const { success, stderr } = await new Deno.Command(Deno.execPath(), {
+        args: [
+          ...["run", "-A", `--config=${TEST_CONFIG}`, "npm:esbuild@0.28.0"],
+          ...["--bundle", "--platform=browser", "--format=esm"],
+          new URL(`../../dist/${name}.js`, import.meta.url).pathname,
+        ],
+        stdout: "null",
+      }).output();
+      assert(success, new TextDecoder().decode(stderr));
+    }
   },
 });
