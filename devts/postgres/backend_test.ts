@@ -278,7 +278,11 @@ Deno.test("the replica in PostgreSQL", async (test) => {
       const snapshot = await backend.snapshot(null);
       assert(typeof snapshot === "object");
       // A later transaction reaches that limit.
-      await assertRejects(() => database.sql("select pg_sleep(60)"));
+      await assertRejects(
+        () => database.sql("select pg_sleep(60)"),
+        Error,
+        "transaction timeout",
+      );
       await database.sql("alter role postgres reset transaction_timeout");
       await snapshot.renew();
       await snapshot.close();
