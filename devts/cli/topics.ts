@@ -197,7 +197,7 @@ async function seek(session: Session): Promise<void> {
     await findConsumer(
       session,
     );
-  checkReached(topic, to, (await ask("stats", {})).end);
+  checkReached(topic, to, end);
   // The workers move on at once, so the place is resolved first.
   const cursor = await ask("cursor", { from: to });
   const position = parseInt(cursor);
