@@ -1,5 +1,3 @@
-// deno-lint-ignore-file no-console -- it shows its progress
-
 /**
  * Three servers of `soak_program.ts` go through an upgrade, its rollback and further deploys, under a steady load.
  * `SECONDS=3600` goes on with deploys and kills for that time, and checks that heaps, handles and tables level off.
@@ -30,6 +28,12 @@ const old = await sharedCheckoutOf(PREVIOUS);
 
 /** Measurements, by their names. */
 type Sample = Readonly<Record<string, unknown>>;
+
+/** Prints a line that `deno task test` shows at once. */
+function show(text: string): void {
+  // deno-lint-ignore no-console -- writes for a person
+  console.log(`Progress: ${text}`);
+}
 
 class Shop extends AsyncDisposableStack {
   readonly ports: readonly number[];
@@ -85,7 +89,7 @@ function growing(samples: readonly Sample[]): string[] {
           .map((sample) => Number(sample[name])),
       )
     );
-    console.log(`${name}: ${Math.round(before)}, then ${Math.round(after)}`);
+    show(`${name}: ${Math.round(before)}, then ${Math.round(after)}`);
     // Steady growth gives a factor of 1.5. Small tables vary, and each kill leaves some receipts that stay for days.
     return after > 1.2 * before + (name.startsWith("rows") ? 200 : 2);
   });
@@ -127,7 +131,7 @@ async function soak(
     });
     const deploys = samples.length / DEPLOY_EVERY;
     if (!Number.isInteger(deploys)) continue;
-    console.log(JSON.stringify({ ...await progress(), ...samples.at(-1) }));
+    show(JSON.stringify({ ...await progress(), ...samples.at(-1) }));
     const port = others[deploys % others.length] ?? 0;
     await shop.stop(port, deploys % 3 === 0 ? "SIGKILL" : "SIGTERM");
     await shop.start(port);
@@ -141,8 +145,9 @@ async function soak(
     Number(propertiesOf(await client.ask("totals")).booked) >= placed
   );
   assertEquals(await client.ask("totals"), { paid: placed, booked: placed });
+  if (SECONDS > 0) show(`all ${placed} orders are paid and booked`);
   if (SECONDS >= MIN_SECONDS) assertEquals(growing(samples), []);
-  else if (SECONDS > 0) console.log("Too short to check for growth");
+  else if (SECONDS > 0) show("too short to check for growth");
   return placed;
 }
 

@@ -41,7 +41,7 @@ export class Summary {
     return `${this.#begun.size} of ${this.#files.size} files have begun, ${tests}`;
   }
 
-  /** Returns true if a line of the output is worth showing at once. */
+  /** Returns true if a line of the output is worth showing at once. A long test starts such lines with "Progress: ". */
   shows(line: string): boolean {
     if (RESULT.test(line)) {
       this.result = line;
@@ -63,7 +63,7 @@ export class Summary {
     if (name !== undefined) this.skips.push({ file, name });
     this.#last.push(line);
     if (this.#last.length > LAST) this.#last.shift();
-    return / \.\.\. FAILED |has been running for/.test(line);
+    return / \.\.\. FAILED |has been running for|^Progress: /.test(line);
   }
 
   /** Returns a line for each of the slowest files, if the run has several files. */

@@ -18,6 +18,12 @@ Deno.test("Summary keeps only the result of a successful run, and counts the tes
   assertEquals(summary.passed, 2);
 });
 
+Deno.test("Summary shows the progress that a long test reports", () => {
+  assertEquals(shown(new Summary(), "noise\nProgress: 3 orders"), [
+    "Progress: 3 orders",
+  ]);
+});
+
 Deno.test("Summary does not report the result of a run that a failed test quotes", () => {
   const summary = new Summary();
   const own = "FAILED | 7 passed | 1 failed (9s)";
