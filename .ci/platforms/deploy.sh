@@ -17,6 +17,6 @@ stage_deploy() {
   DEBIAN_FRONTEND=noninteractive \
     run 5m apt-get install --yes --no-install-recommends --no-upgrade bubblewrap curl iproute2 openssl systemd
   ORCHESTRATORS_BIN=$scratch/orchestrators/bin POSTGRES_BIN=$scratch/postgres17/bin \
-    NODE_PROGRAM=$scratch/24/bin/node BUN_PROGRAM=$scratch/bun/node_modules/@oven/bun-linux-x64/bin/bun \
+    NODE_PROGRAM=$scratch/26/bin/node BUN_PROGRAM=$scratch/bun/node_modules/@oven/bun-linux-x64/bin/bun \
     run 30m "${deno[@]}" task test --no-check tests/platforms/deploy_test.ts
 }

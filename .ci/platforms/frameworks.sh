@@ -1,5 +1,5 @@
 # Tests the npm package as a guest of frameworks, with the code of docs/guides/frameworks.md. The gate runs Vitest on
-# Node.js 22. DEPTH=long adds Node.js 24, Vite's development server, a minified bundle, and Next.js: a standalone build,
+# Node.js 22 and 26. DEPTH=long adds Vite's development server, a minified bundle, and Next.js: a standalone build,
 # and the development server.
 
 # Creates a project in $scratch with the npm package and further packages.
@@ -23,18 +23,17 @@ stage_frameworks() {
   fi
   build_package && from_conda 22 nodejs=22 || return
   frameworks_project vite vite@8.4.6 vitest@5.1.2 || return
-  local -x VITE_PROJECT=$scratch/vite NODES=$scratch/22/bin/node
+  local -x VITE_PROJECT=$scratch/vite NODES=$scratch/22/bin/node,$scratch/26/bin/node
   if [[ $DEPTH == gate ]]; then
     frameworks_test vite_test.ts --filter Vitest
-    skipped_runs+=", Next.js, Vite, Vitest in Node.js 24"
+    skipped_runs+=", Next.js, Vite"
     return
   fi
   if ! compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null; then
     apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends postgresql || exit 1
   fi
-  NODES+=,$scratch/24/bin/node
   frameworks_test vite_test.ts
   frameworks_project next next@16.5.3 react@19.3.1 react-dom@19.3.1 \
-    typescript@7.1.2 @types/node@24.19.5 @types/react@19.3.4 &&
-    NEXT_PROJECT=$scratch/next NEXT_NODE=$scratch/24/bin/node frameworks_test next_test.ts
+    typescript@7.1.2 @types/node@26.6.13 @types/react@19.3.5 &&
+    NEXT_PROJECT=$scratch/next NEXT_NODE=$scratch/26/bin/node frameworks_test next_test.ts
 }

@@ -1,4 +1,4 @@
-# Installs devts with npm, pnpm and Yarn on the newest Node.js, and with Deno from a local replacement of JSR.
+# Installs devts with npm, pnpm and Yarn on Node.js, and with Deno from a local replacement of JSR.
 # Each project runs the README's program, the command line, backups and a cluster of two. The gate has only npm.
 # The stage also checks the files of the hosted CI with actionlint.
 
@@ -6,8 +6,8 @@ stage_packages() {
   local PATH=$PATH setups=npm
   # Each project gets a network namespace.
   command -v ip >/dev/null || run 5m sh -c 'apt-get update && apt-get install --yes --no-install-recommends iproute2'
-  build_package && from_conda newest nodejs=26 actionlint=1.7 || return
-  PATH=$scratch/newest/bin:$PATH
+  build_package && from_conda actionlint actionlint=1.7 || return
+  PATH=$scratch/actionlint/bin:$PATH
   run 1m actionlint
   if [[ $DEPTH == gate ]]; then
     skipped_runs+=", pnpm, Yarn and the replacement of JSR"

@@ -25,7 +25,7 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
       # Whatever can fail comes before the first upload, and JSR comes last: it never takes a version back.
       - run: npx --yes deno@2.9.6 task npm
       - run: npx --yes deno@2.9.6 task publish:dry

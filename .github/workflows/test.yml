@@ -46,7 +46,7 @@ jobs:
     env:
       DEPTH: ${{ inputs.depth || 'gate' }}
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       # Some tests make networks of several hosts.
       options: --privileged
     steps:
@@ -75,7 +75,7 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
       - uses: denoland/setup-deno@v2
         with:
           deno-version: 2.9.6

@@ -1,5 +1,5 @@
 # Save this as Dockerfile, beside server.ts.
-FROM node:24-slim
+FROM node:26-slim
 WORKDIR /app
 # If devts is in vendor/, uncomment the next line.
 # COPY vendor vendor

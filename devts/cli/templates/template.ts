@@ -135,7 +135,7 @@ export function firstCommands(runtime: Runtime): readonly string[] {
 /** The driver of PostgreSQL, which the npm package does not install by itself. */
 const PG = "^8.16.0";
 /** The embedded PostgreSQL of projects with tables. */
-const PGLITE = "^0.3.16";
+const PGLITE = "^0.6.4";
 
 function denoManifest(
   { version, format, isVendored }: Project,
@@ -171,7 +171,7 @@ function packageManifest(
     scripts: runtime === "node"
       ? { start: "node main.ts", test: "node --test" }
       : { start: "bun main.ts", test: "bun test" },
-    ...runtime === "node" && { engines: { node: ">=22.18" } },
+    ...runtime === "node" && { engines: { node: ">=26" } },
     dependencies: {
       "@devts/devts": isVendored ? `file:${VENDOR}` : `^${version}`,
       ...hasTables && { "@electric-sql/pglite": PGLITE },
@@ -191,7 +191,7 @@ function dockerfile({ runtime, isVendored }: Project): string {
       command: ["deno", "task", "start"],
     },
     node: {
-      image: "node:24-slim",
+      image: "node:26-slim",
       user: "node",
       build: [
         ...vendor,
