@@ -5,7 +5,7 @@ import {
   wrapConnection,
 } from "@devts/transport";
 import { memory, MemoryNetwork } from "@devts/transport/memory";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { testSeeds } from "../tests/harness/seeds.ts";
 import { pairOver, turn } from "./_support.ts";
 import { compress } from "./compress.ts";
@@ -150,7 +150,7 @@ testSeeds(
   async (seed) => {
     const body = await deflate(text(10_000).slice());
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.oneof(
           fc.uint8Array({ maxLength: 200 }),
           fc.tuple(fc.nat(body.length - 1), fc.integer({ min: 1, max: 255 }))

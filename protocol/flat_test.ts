@@ -122,8 +122,8 @@ function within(
 testSeeds(
   "isFlat() recognizes every map of scalars and short strings",
   1,
-  (seed) => {
-    fc.assert(
+  async (seed) => {
+    await fc.assert(
       fc.property(flatMap, (bytes) => {
         assert(isFlat(bytes, 0, bytes.length), bytes.toHex());
         assertEquals(scan(bytes, 0, bytes.length, { ...DEFAULT_LIMITS }), 0);
@@ -136,9 +136,9 @@ testSeeds(
 testSeeds(
   "readFlat() decodes a flat map as msgpack() does, at any position",
   1,
-  (seed) => {
+  async (seed) => {
     const around = fc.uint8Array({ maxLength: 40 });
-    fc.assert(
+    await fc.assert(
       fc.property(flatMap, around, around, (bytes, before, after) => {
         const expected = outcome(() => plain.decode(bytes));
         const source = within(bytes, before, after);
@@ -158,35 +158,39 @@ testSeeds(
   },
 );
 
-testSeeds("readFlat() decodes any encoded record of scalars", 1, (seed) => {
-  const text = fc.string({ unit: "binary", maxLength: 60 });
-  const value = fc.oneof(
-    fc.constantFrom(null, true, false),
-    fc.integer(),
-    fc.maxSafeInteger(),
-    fc.bigInt({ min: -(2n ** 63n), max: 2n ** 64n - 1n }),
-    fc.double().map((number) => number === 0 ? 0 : number),
-    text,
-  );
-  const record = fc.dictionary(
-    text.filter((key) => key !== "__proto__"),
-    value,
-    { maxKeys: 20, noNullPrototype: true },
-  );
-  let flat = 0;
-  fc.assert(
-    fc.property(record, (record) => {
-      for (const codec of [fast, plain]) {
-        const bytes = codec.encode(record);
-        if (!isFlat(bytes, 0, bytes.length)) continue;
-        flat++;
-        assertEquals(readFlat(bytes, 0), record);
-      }
-    }),
-    { seed, numRuns: 3_000 },
-  );
-  assert(flat > 1_000, `only ${flat} were flat`);
-});
+testSeeds(
+  "readFlat() decodes any encoded record of scalars",
+  1,
+  async (seed) => {
+    const text = fc.string({ unit: "binary", maxLength: 60 });
+    const value = fc.oneof(
+      fc.constantFrom(null, true, false),
+      fc.integer(),
+      fc.maxSafeInteger(),
+      fc.bigInt({ min: -(2n ** 63n), max: 2n ** 64n - 1n }),
+      fc.double().map((number) => number === 0 ? 0 : number),
+      text,
+    );
+    const record = fc.dictionary(
+      text.filter((key) => key !== "__proto__"),
+      value,
+      { maxKeys: 20, noNullPrototype: true },
+    );
+    let flat = 0;
+    await fc.assert(
+      fc.property(record, (record) => {
+        for (const codec of [fast, plain]) {
+          const bytes = codec.encode(record);
+          if (!isFlat(bytes, 0, bytes.length)) continue;
+          flat++;
+          assertEquals(readFlat(bytes, 0), record);
+        }
+      }),
+      { seed, numRuns: 3_000 },
+    );
+    assert(flat > 1_000, `only ${flat} were flat`);
+  },
+);
 
 Deno.test("readFlat() returns plain objects", () => {
   const record = readFlat(Uint8Array.fromHex("81a161a162"), 0);
@@ -202,7 +206,7 @@ Deno.test("readFlat() returns plain objects", () => {
 testSeeds(
   "isFlat() accepts no bytes that the general scan refuses",
   1,
-  (seed) => {
+  async (seed) => {
     // Mostly first bytes of maps, short strings and numbers.
     const byte = fc.oneof(
       { weight: 3, arbitrary: fc.nat(255) },
@@ -237,7 +241,7 @@ testSeeds(
     const around = fc.uint8Array({ maxLength: 3 });
     let accepted = 0;
     let refused = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.oneof(anything, changed),
         around,
@@ -264,16 +268,20 @@ testSeeds(
   },
 );
 
-testSeeds("isFlat() never reads past the end of its source", 1, (seed) => {
-  fc.assert(
-    fc.property(flatMap, fc.nat(), (bytes, cut) => {
-      const source = bytes.subarray(0, cut % bytes.length);
-      assert(!isFlat(source, 0, bytes.length));
-      assert(!isFlat(source, 0, source.length));
-    }),
-    { seed, numRuns: 3_000 },
-  );
-});
+testSeeds(
+  "isFlat() never reads past the end of its source",
+  1,
+  async (seed) => {
+    await fc.assert(
+      fc.property(flatMap, fc.nat(), (bytes, cut) => {
+        const source = bytes.subarray(0, cut % bytes.length);
+        assert(!isFlat(source, 0, bytes.length));
+        assert(!isFlat(source, 0, source.length));
+      }),
+      { seed, numRuns: 3_000 },
+    );
+  },
+);
 
 Deno.test("isFlat() refuses values that only begin like a flat map", () => {
   const refused: Readonly<Record<string, string>> = {
@@ -301,7 +309,7 @@ Deno.test("isFlat() refuses values that only begin like a flat map", () => {
   }
 });
 
-testSeeds("readFlat() distinguishes similar keys", 1, (seed) => {
+testSeeds("readFlat() distinguishes similar keys", 1, async (seed) => {
   // Keys with the same length and the same first and last character, and keys whose
   // lengths differ by eight.
   const alike = [
@@ -313,7 +321,7 @@ testSeeds("readFlat() distinguishes similar keys", 1, (seed) => {
     minLength: 1,
     maxLength: 10,
   });
-  fc.assert(
+  await fc.assert(
     fc.property(lists, (keys) => {
       const record = Object.fromEntries(keys.map((key, i) => [key, i]));
       const bytes = fast.encode(record);

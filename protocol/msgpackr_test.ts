@@ -15,30 +15,34 @@ Deno.test("msgpackr() and msgpack() have the same format", () => {
   assertEquals(msgpackr().name, msgpack().name);
 });
 
-testSeeds("msgpackr() and msgpack() decode each other's bytes", 1, (seed) => {
-  const fast = msgpackr();
-  const plain = msgpack();
-  for (const { value } of vectors) {
-    assertEquals(plain.decode(fast.encode(value)), value);
-    assertEquals(fast.decode(plain.encode(value)), value);
-  }
-  const property = fc.property(plainData(), (value) => {
-    assertEquals(plain.decode(fast.encode(value)), value);
-    assertEquals(fast.decode(plain.encode(value)), value);
-  });
-  fc.assert(property, { seed, numRuns: 2000 });
-});
+testSeeds(
+  "msgpackr() and msgpack() decode each other's bytes",
+  1,
+  async (seed) => {
+    const fast = msgpackr();
+    const plain = msgpack();
+    for (const { value } of vectors) {
+      assertEquals(plain.decode(fast.encode(value)), value);
+      assertEquals(fast.decode(plain.encode(value)), value);
+    }
+    const property = fc.property(plainData(), (value) => {
+      assertEquals(plain.decode(fast.encode(value)), value);
+      assertEquals(fast.decode(plain.encode(value)), value);
+    });
+    await fc.assert(property, { seed, numRuns: 2000 });
+  },
+);
 
 testSeeds(
   "msgpackr() returns the bytes of the package that released nodes use",
   1,
-  (seed) => {
+  async (seed) => {
     const released = new Packr({ useRecords: false });
     const codec = msgpackr();
     const property = fc.property(plainData(), (value) => {
       assertEquals(codec.encode(value), new Uint8Array(released.pack(value)));
     });
-    fc.assert(property, { seed, numRuns: 500 });
+    await fc.assert(property, { seed, numRuns: 500 });
   },
 );
 
@@ -62,7 +66,7 @@ Deno.test("msgpackr() encodes texts and numbers at the limits of each header", (
 testSeeds(
   "msgpackr() and msgpack() decode any bytes to the same value, or both refuse them",
   1,
-  (seed) => {
+  async (seed) => {
     const fast = msgpackr();
     const plain = msgpack();
     // Mostly headers and malformed UTF-8, so that many of them can be decoded.
@@ -74,7 +78,7 @@ testSeeds(
     const anything = fc.array(byte, { maxLength: 60 }).map((bytes) =>
       Uint8Array.from(bytes)
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(text, longText, anything), (bytes) => {
         assertEquals(
           outcome(() => fast.decode(bytes)),
@@ -126,7 +130,7 @@ Deno.test("msgpackr().views counts the byte fields that share memory with their 
   }
 });
 
-testSeeds("msgpackr().views never counts too few", 1, (seed) => {
+testSeeds("msgpackr().views never counts too few", 1, async (seed) => {
   const codec = msgpackr();
   const property = fc.property(plainData(), (value) => {
     const source = codec.encode(value);
@@ -134,7 +138,7 @@ testSeeds("msgpackr().views never counts too few", 1, (seed) => {
     const decoded = codec.decodeAt(source, 0, source.length);
     assertEquals(codec.views - before, countViews(decoded, source.buffer));
   });
-  fc.assert(property, { seed, numRuns: 2_000 });
+  await fc.assert(property, { seed, numRuns: 2_000 });
 });
 
 Deno.test("msgpackr() encodes a value of bytes with every size of header", () => {

@@ -4,7 +4,7 @@ import {
   assertNotEquals,
   assertThrows,
 } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { testSeeds } from "../tests/harness/seeds.ts";
 import { hex } from "./crypto.ts";
 import { Keyring } from "./keyring.ts";
@@ -81,14 +81,14 @@ Deno.test("a secret keeps its key in every form, and each byte of a long one cou
 testSeeds(
   "parseSecret() returns 32 bytes or more for any text, or throws a TypeError",
   1,
-  (seed) => {
+  async (seed) => {
     const unit = fc.constantFrom(...'0af/+-_=xZ \n"é');
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.string({ unit, maxLength: 90, size: "max" }),
         fc.stringMatching(/^[\w+/]{40,70}$/),
-        (...texts) => {
-          for (const text of texts) {
+        (noise, base64) => {
+          for (const text of [noise, base64]) {
             try {
               assert(parseSecret(text).length >= 32);
             } catch (error) {

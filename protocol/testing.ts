@@ -236,9 +236,9 @@ function testValues(name: string, make: Make, skip: Skip): void {
     });
   }
 
-  Deno.test(`${name} encodes and decodes random plain data`, () => {
+  Deno.test(`${name} encodes and decodes random plain data`, async () => {
     const codec = make();
-    check(plainData(skip), 2000, (value) => {
+    await check(plainData(skip), 2000, (value) => {
       assertEquals(codec.decode(codec.encode(value)), value);
     });
   });
@@ -293,20 +293,20 @@ function testOptional(name: string, make: Make): void {
 }
 
 function testDecoding(name: string, make: Make, skip: Skip): void {
-  Deno.test(`${name} decodes random bytes to a value or throws a SyntaxError`, () => {
+  Deno.test(`${name} decodes random bytes to a value or throws a SyntaxError`, async () => {
     const codec = make();
-    check(
+    await check(
       fc.uint8Array({ maxLength: 200 }),
       10_000,
       (bytes) => tryDecode(codec, bytes),
     );
   });
 
-  Deno.test(`${name} decodes changed bytes to a value or throws a SyntaxError`, () => {
+  Deno.test(`${name} decodes changed bytes to a value or throws a SyntaxError`, async () => {
     const codec = make();
     const change = fc.tuple(fc.nat(), fc.nat(255));
     const changes = fc.array(change, { minLength: 1, maxLength: 4 });
-    check(fc.tuple(plainData(skip), changes), 10_000, ([value, list]) => {
+    await check(fc.tuple(plainData(skip), changes), 10_000, ([value, list]) => {
       const bytes = codec.encode(value);
       for (const [at, byte] of list) bytes[at % bytes.length] = byte;
       tryDecode(codec, bytes);
@@ -370,16 +370,20 @@ function testOwnership(name: string, make: Make): void {
 }
 
 function testPlaces(name: string, codec: BufferCodec, skip: Skip): void {
-  Deno.test(`${name}.encodeInto() writes only from the offset to the returned end`, () => {
-    check(fc.tuple(plainData(skip), fc.nat(50)), 2000, ([value, offset]) => {
-      const target = new Uint8Array(offset + codec.encode(value).length + 64)
-        .fill(0xaa);
-      const end = codec.encodeInto(value, target, offset);
-      assert(end > offset && end <= target.length);
-      assert(target.subarray(0, offset).every((byte) => byte === 0xaa));
-      assert(target.subarray(end).every((byte) => byte === 0xaa));
-      assertEquals(codec.decodeAt(target, offset, end), value);
-    });
+  Deno.test(`${name}.encodeInto() writes only from the offset to the returned end`, async () => {
+    await check(
+      fc.tuple(plainData(skip), fc.nat(50)),
+      2000,
+      ([value, offset]) => {
+        const target = new Uint8Array(offset + codec.encode(value).length + 64)
+          .fill(0xaa);
+        const end = codec.encodeInto(value, target, offset);
+        assert(end > offset && end <= target.length);
+        assert(target.subarray(0, offset).every((byte) => byte === 0xaa));
+        assert(target.subarray(end).every((byte) => byte === 0xaa));
+        assertEquals(codec.decodeAt(target, offset, end), value);
+      },
+    );
   });
 
   Deno.test(`${name}.encodeInto() returns -1 exactly if the value does not fit`, () => {
@@ -446,8 +450,8 @@ function check<T>(
   arbitrary: fc.Arbitrary<T>,
   numRuns: number,
   property: (value: T) => void,
-): void {
-  fc.assert(fc.property(arbitrary, property), { seed: SEED, numRuns });
+): Promise<void> {
+  return fc.assert(fc.property(arbitrary, property), { seed: SEED, numRuns });
 }
 
 function isBufferCodec(codec: Codec | BufferCodec): codec is BufferCodec {

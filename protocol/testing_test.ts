@@ -9,15 +9,15 @@ Deno.test("vectors and hostileVectors have unique names and whole bytes", () => 
   for (const { hex } of all) assertEquals(hex.length % 2, 0);
 });
 
-Deno.test("plainData() generates all kinds of values except the omitted ones", () => {
-  assertEquals(kinds(plainData()), {
+Deno.test("plainData() generates all kinds of values except the omitted ones", async () => {
+  assertEquals(await kinds(plainData()), {
     bigint: true,
     bytes: true,
     nonFinite: true,
     nested: true,
   });
   const skip = { bytes: "", bigint: "", "non-finite": "" };
-  assertEquals(kinds(plainData(skip)), {
+  assertEquals(await kinds(plainData(skip)), {
     bigint: false,
     bytes: false,
     nonFinite: false,
@@ -25,7 +25,9 @@ Deno.test("plainData() generates all kinds of values except the omitted ones", (
   });
 });
 
-function kinds(data: fc.Arbitrary<unknown>): Record<string, boolean> {
+async function kinds(
+  data: fc.Arbitrary<unknown>,
+): Promise<Record<string, boolean>> {
   const found = {
     bigint: false,
     bytes: false,
@@ -42,7 +44,7 @@ function kinds(data: fc.Arbitrary<unknown>): Record<string, boolean> {
     ) return;
     for (const inner of Object.values(value)) visit(inner, depth + 1);
   };
-  const samples = fc.sample(data, { seed: 1, numRuns: 2000 });
+  const samples = await fc.sample(data, { seed: 1, numRuns: 2000 });
   assert(samples.length === 2000);
   for (const sample of samples) visit(sample, 0);
   return found;

@@ -1,3 +1,5 @@
+// `@peculiar/x509` needs this polyfill before it loads.
+import "reflect-metadata";
 import {
   BasicConstraintsExtension,
   cryptoProvider,

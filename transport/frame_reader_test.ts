@@ -6,7 +6,7 @@ import {
   assertStrictEquals,
   assertStringIncludes,
 } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { testSeeds } from "../tests/harness/seeds.ts";
 import {
   assertSame,
@@ -47,7 +47,7 @@ testSeeds(
   async (seed) => {
     const message = fc.uint8Array({ maxLength: 20 * KIB });
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(message, { maxLength: 8 }),
         fc.integer({ min: 1, max: 9 * KIB }),
         fc.integer({ min: 1, max: 9 * KIB }),
@@ -78,7 +78,7 @@ testSeeds(
   1,
   async (seed) => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(fc.uint8Array({ minLength: 1, maxLength: 40 })),
         async (chunks) => {
           await using connection = frame(new TestStream(...chunks), {
@@ -255,7 +255,7 @@ testSeeds(
     );
     let lentMemory = 0;
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(step, { minLength: 1, maxLength: 60 }),
         fc.array(cut, { minLength: 1, maxLength: 10 }),
         async (steps, cuts) => {

@@ -4,7 +4,7 @@ import {
   assertRejects,
   assertStrictEquals,
 } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { testSeeds } from "../tests/harness/seeds.ts";
 import {
   assertSame,
@@ -403,7 +403,7 @@ testSeeds(
       ticks: fc.nat(5),
     });
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(step, { minLength: 1, maxLength: 60 }),
         fc.array(pace, { minLength: 1, maxLength: 8 }),
         async (steps, paces) => {
@@ -471,7 +471,7 @@ testSeeds(
       { weight: 4, arbitrary: fc.constant("apart" as const) },
     );
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(step, { minLength: 100, maxLength: 300 }),
         fc.array(
           fc.record({

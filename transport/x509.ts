@@ -1,4 +1,6 @@
 /** Issues X.509 certificates with Ed25519 keys: those of nodes, and those that sign them. */
+// `@peculiar/x509` needs this polyfill before it loads.
+import "reflect-metadata";
 import {
   BasicConstraintsExtension,
   cryptoProvider,

@@ -1,6 +1,6 @@
 import { printable } from "@devts/node/internal";
 import { assertEquals, assertThrows } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { testSeeds } from "../../tests/harness/seeds.ts";
 import { labelsIn, labelsText, searchOf, whereOf } from "./typed_labels.ts";
 import { UsageError } from "./usage_error.ts";
@@ -20,8 +20,8 @@ const LABELS = fc.dictionary(
 testSeeds(
   "the dashboard reads the labels that `devts find` takes or prints as the command does",
   1,
-  (seed) => {
-    fc.assert(
+  async (seed) => {
+    await fc.assert(
       fc.property(LABELS, (labels) => {
         const pairs = Object.entries(labels).map((pair) => pair.join("="));
         const where = labelsIn(pairs);

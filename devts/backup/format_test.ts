@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { Buffer } from "node:buffer";
 import { crc32 } from "node:zlib";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { testSeeds } from "../../tests/harness/seeds.ts";
 import { MemoryFile } from "./_memory_file.ts";
 import {
@@ -155,7 +155,7 @@ Deno.test("format 2 is read and written as it is specified", async () => {
 
 testSeeds("a backup is read as it was written", 1, (seed) =>
   fc.assert(
-    fc.asyncProperty(anyBackup, async (backup) => {
+    fc.property(anyBackup, async (backup) => {
       const bytes = joined(piecesOf(backup));
       assertEquals(await parse(bytes), backup);
       assertEquals(resealed(bytes.slice()), bytes);
@@ -168,7 +168,7 @@ testSeeds(
   1,
   (seed) =>
     fc.assert(
-      fc.asyncProperty(
+      fc.property(
         anyBackup,
         fc.nat(),
         fc.integer({ min: 1, max: 255 }),
@@ -200,7 +200,7 @@ testSeeds(
   1,
   (seed) =>
     fc.assert(
-      fc.asyncProperty(anyBackup, fc.nat(), async (backup, n) => {
+      fc.property(anyBackup, fc.nat(), async (backup, n) => {
         const pieces = piecesOf(backup);
         const at = n % (pieces.length - 1);
         const [one, next] = pieces.slice(at);
@@ -221,7 +221,7 @@ testSeeds(
   1,
   (seed) =>
     fc.assert(
-      fc.asyncProperty(
+      fc.property(
         anyBackup,
         fc.array(fc.tuple(fc.nat(), fc.nat(255)), {
           minLength: 1,

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { testSeeds } from "../../tests/harness/seeds.ts";
 import { UsageError } from "./arguments.ts";
 import { placeOf, positionOf, type Surroundings } from "./places.ts";
@@ -50,8 +50,8 @@ Deno.test("an ambiguous or impossible place is refused with the reason", () => {
   }
 });
 
-testSeeds("any time is the same in each zone and spelling", 1, (seed) => {
-  fc.assert(
+testSeeds("any time is the same in each zone and spelling", 1, async (seed) => {
+  await fc.assert(
     fc.property(
       TIMES,
       fc.integer({ min: -48, max: 56 }),
@@ -74,8 +74,8 @@ testSeeds("any time is the same in each zone and spelling", 1, (seed) => {
 testSeeds(
   "without a zone, a date is read as UTC with a warning, and so is a time where local time is UTC",
   1,
-  (seed) => {
-    fc.assert(
+  async (seed) => {
+    await fc.assert(
       fc.property(TIMES, fc.constantFrom(10, 16, 19, 23), (time, length) => {
         const text = new Date(time).toISOString().slice(0, length);
         const isDate = length === 10;
@@ -101,12 +101,12 @@ testSeeds(
 testSeeds(
   "any text is refused, or is a position or a time that has passed",
   1,
-  (seed) => {
+  async (seed) => {
     const pieces = fc.constantFrom(
       ..."0 7 999999999 2027-01-31 2028-01-01 T 12:00 Z + - . h w".split(" "),
       ...[" ", " ago"],
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(pieces, { maxLength: 5 }), (parts) => {
         let place;
         try {

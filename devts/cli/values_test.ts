@@ -1,6 +1,6 @@
 import { Buffer } from "node:buffer";
 import { assertEquals, assertThrows } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { testSeeds } from "../../tests/harness/seeds.ts";
 import { UsageError } from "./arguments.ts";
 import { decodeInput } from "./input.ts";
@@ -27,7 +27,7 @@ const LINE_ENDS = fc.constantFrom("", "\n", "\r\n", "\r\n\r\n");
 testSeeds(
   "any JSON and any word is the same in each encoding, with any line ends",
   1,
-  (seed) => {
+  async (seed) => {
     const saved = fc.oneof(
       fc.tuple(fc.oneof(LEAVES, RECORDS), fc.nat(2)).map(([value, indent]) => ({
         value,
@@ -35,7 +35,7 @@ testSeeds(
       })),
       fc.stringMatching(/^x[a-zé€ ]*$/).map((text) => ({ value: text, text })),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(
         saved,
         ENCODERS,
@@ -54,8 +54,8 @@ testSeeds(
 testSeeds(
   "no truncated object, and no sequence of objects, becomes a string",
   1,
-  (seed) => {
-    fc.assert(
+  async (seed) => {
+    await fc.assert(
       fc.property(RECORDS, fc.nat(), PARSERS, (value, at, parse) => {
         const text = JSON.stringify(value);
         const part = text.slice(0, 2 + at % (text.length - 2));
@@ -70,12 +70,12 @@ testSeeds(
 testSeeds(
   "JSON after comments is refused, and other text after them stays a string",
   1,
-  (seed) => {
+  async (seed) => {
     const comments = fc.array(
       fc.constantFrom("// a\n", "# b\r\n", " /* c\n d */ "),
       { minLength: 1 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(comments, RECORDS, PARSERS, (lines, value, parse) => {
         const start = lines.join("");
         assertThrows(
@@ -117,14 +117,14 @@ Deno.test("data that would arrive as something else is refused with the reason",
 testSeeds(
   "the dashboard and the commands keep all digits, and read what is printed",
   1,
-  (seed) => {
+  async (seed) => {
     const values = fc.oneof(
       RECORDS,
       fc.bigInt(),
       fc.uint8Array(),
       fc.date({ noInvalidDate: true }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.bigInt(), values, (id, value) => {
         for (const parse of [dataOf, jsonDataOf]) {
           assertEquals(String(parse(`[${id}]`)), String(id));

@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { testSeeds } from "../../tests/harness/seeds.ts";
 import { tagged, untagged } from "./values.ts";
 
@@ -24,8 +24,8 @@ const { value } = fc.letrec<{ value: unknown }>((tie) => ({
   ),
 }));
 
-testSeeds("a tagged value passes JSON unchanged", 1, (seed) => {
-  fc.assert(
+testSeeds("a tagged value passes JSON unchanged", 1, async (seed) => {
+  await fc.assert(
     fc.property(
       value,
       (value) =>
@@ -41,7 +41,7 @@ testSeeds("a tagged value passes JSON unchanged", 1, (seed) => {
 testSeeds(
   "a malformed tag throws, and constructs nothing but data",
   1,
-  (seed) => {
+  async (seed) => {
     const type = fc.constantFrom(
       "Date",
       "Map",
@@ -52,7 +52,7 @@ testSeeds(
       "Worker",
       "Array",
     );
-    fc.assert(
+    await fc.assert(
       fc.property(
         type,
         fc.oneof(fc.jsonValue(), fc.base64String()),

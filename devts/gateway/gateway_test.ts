@@ -3,7 +3,7 @@ import { contract, createNode } from "@devts/devts";
 import { ObjectError, objects } from "@devts/node/objects";
 import { SHARE, type SharedCallOptions } from "@devts/node/objects/internal";
 import { memoryStorage } from "@devts/node/storage";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { z } from "zod";
 import { testSeeds } from "../../tests/harness/seeds.ts";
 import { Log } from "../../node/tests/_support.ts";
@@ -85,7 +85,7 @@ testSeeds("no path or body makes the gateway fail", 1, async (seed) => {
     options.map((options) => JSON.stringify({ data: [1], ...options })),
   );
   await fc.assert(
-    fc.asyncProperty(path, body, async (path, body) => {
+    fc.property(path, body, async (path, body) => {
       const response = await app.send(path, body);
       await response.body?.cancel();
       return response.status < 500;

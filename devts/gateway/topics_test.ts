@@ -6,7 +6,7 @@ import {
   assertRejects,
   assertThrows,
 } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { z } from "zod";
 import { testSeeds } from "../../tests/harness/seeds.ts";
 import { client } from "../client/mod.ts";
@@ -505,13 +505,13 @@ Deno.test("a gateway without topics can be mounted under a path with that word",
 testSeeds(
   "any text is a place in a topic or is refused, and every time with a zone is one",
   1,
-  (seed) => {
+  async (seed) => {
     const options = { seed, numRuns: 500 };
     const texts = fc.oneof(
       fc.string(),
       fc.stringMatching(/^[\d:T.Z+ -]{8,30}$/),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(texts, (text) => {
         try {
           const start = startOf(text);
@@ -527,7 +527,7 @@ testSeeds(
       max: new Date("9999-01-01"),
       noInvalidDate: true,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(
         dates,
         fc.constantFrom("Z", "+00:00", " 00:00", "+0000"),

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { testSeeds } from "../../tests/harness/seeds.ts";
 import { warningsOf } from "./parameters.ts";
 import { settingsOf } from "./settings.ts";
@@ -105,12 +105,12 @@ Deno.test("parseUrl() needs a password encoded if it reads as a port, a path and
 testSeeds(
   "parseUrl() finds any password that is encoded or unambiguous",
   1,
-  (seed) => {
+  async (seed) => {
     const password = fc.string({
       unit: fc.constantFrom(..."ab1@:/?#=&[]+ "),
       minLength: 1,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(password, fc.boolean(), (password, isEncoded) => {
         fc.pre(isEncoded || !AMBIGUOUS.test(password));
         const typed = isEncoded ? encodeURIComponent(password) : password;
@@ -130,11 +130,11 @@ testSeeds(
 testSeeds(
   "the value of a parameter never changes the host or the mode",
   1,
-  (seed) => {
+  async (seed) => {
     const value = fc.string({ unit: fc.constantFrom(..."ab1@:/?#[]. ") });
     const start = fc.constantFrom("", "app@", "app:pw@", "app:p@w@");
     const path = fc.constantFrom("", "/", "/shop");
-    fc.assert(
+    await fc.assert(
       fc.property(start, path, value, (start, path, value) => {
         const { host, sslMode, parameters } = parseUrl(
           `postgres://${start}db.example:6543${path}?sslkey=${value}&sslmode=require`,

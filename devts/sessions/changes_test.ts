@@ -88,10 +88,10 @@ function anySession(): fc.Arbitrary<Json> {
 testSeeds(
   "the changes between two sessions turn the first into the second",
   1,
-  (seed) => {
+  async (seed) => {
     const codec = msgpackr();
     const sent = <T>(value: T): T => codec.decode(codec.encode(value)) as T;
-    fc.assert(
+    await fc.assert(
       fc.property(anySession(), anySession(), (before, after) => {
         const changes = sent(changesBetween(before, after));
         assertEquals(applyChanges(sent(before), changes), sent(after));

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { testSeeds } from "../../tests/harness/seeds.ts";
 import {
   encodeRecords,
@@ -26,8 +26,8 @@ const record = fc.record({
 testSeeds(
   "batches, tasks and cursors are read as they were written",
   1,
-  (seed) => {
-    fc.assert(
+  async (seed) => {
+    await fc.assert(
       fc.property(fc.array(record), number, number, (records, first, time) => {
         const body = encodeRecords(records);
         assert(
@@ -57,21 +57,27 @@ testSeeds(
   },
 );
 
-testSeeds("any other bytes are read, or refused as malformed", 1, (seed) => {
-  fc.assert(
-    fc.property(fc.uint8Array({ size: "medium" }), (rest) => {
-      const bytes = Uint8Array.of(1, ...rest);
-      for (const read of [readTasks, () => readBatches(bytes).map(recordsOf)]) {
-        try {
-          read(bytes);
-        } catch (error) {
-          assert(error instanceof SyntaxError || /format/.test(`${error}`));
+testSeeds(
+  "any other bytes are read, or refused as malformed",
+  1,
+  async (seed) => {
+    await fc.assert(
+      fc.property(fc.uint8Array({ size: "medium" }), (rest) => {
+        const bytes = Uint8Array.of(1, ...rest);
+        for (
+          const read of [readTasks, () => readBatches(bytes).map(recordsOf)]
+        ) {
+          try {
+            read(bytes);
+          } catch (error) {
+            assert(error instanceof SyntaxError || /format/.test(`${error}`));
+          }
         }
-      }
-    }),
-    { seed, numRuns: CASES },
-  );
-});
+      }),
+      { seed, numRuns: CASES },
+    );
+  },
+);
 
 Deno.test("a later format is refused with its remedy", () => {
   for (const read of [readTasks, readBatches]) {

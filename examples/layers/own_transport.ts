@@ -11,7 +11,7 @@
  * others read. Without the file, nobody can read the traffic or impersonate an entry node.
  * But anybody can join, because the dialling side shows no certificate.
  *
- * In a project of your own, it needs `npm install @peculiar/x509`.
+ * In a project of your own, it needs `npm install @peculiar/x509 reflect-metadata`.
  *
  * @module
  */
@@ -24,6 +24,8 @@ import {
   type Listener,
   type Transport,
 } from "@devts/devts/transport";
+// `@peculiar/x509` needs this polyfill before it loads.
+import "reflect-metadata";
 import {
   cryptoProvider,
   PemConverter,

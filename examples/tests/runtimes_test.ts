@@ -42,7 +42,7 @@ async function project(): Promise<string> {
       ...["install", "--ignore-scripts", "--no-audit", "--install-links"],
       ...[
         fileURLToPath(import.meta.resolve("../../dist")),
-        "hono@4",
+        "hono@5",
         "@hono/node-server@2",
       ],
     ],

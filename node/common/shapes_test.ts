@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { testSeeds } from "../../tests/harness/seeds.ts";
 import {
   arrayOf,
@@ -35,12 +35,16 @@ Deno.test("a shape accepts further fields, and refuses each malformed one", () =
   assertEquals(changes.filter((one) => isOrder({ ...ORDER, ...one })), []);
 });
 
-testSeeds("a shape refuses arbitrary values without throwing", 1, (seed) => {
-  fc.assert(
-    fc.property(
-      fc.anything(),
-      (value) => !isOrder(value) && !isOrder({ ...ORDER, lines: [[value]] }),
-    ),
-    { seed },
-  );
-});
+testSeeds(
+  "a shape refuses arbitrary values without throwing",
+  1,
+  async (seed) => {
+    await fc.assert(
+      fc.property(
+        fc.anything(),
+        (value) => !isOrder(value) && !isOrder({ ...ORDER, lines: [[value]] }),
+      ),
+      { seed },
+    );
+  },
+);

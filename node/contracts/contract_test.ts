@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as v from "valibot";
 import { z } from "zod";
 import { json } from "@devts/protocol/json";
@@ -613,7 +613,7 @@ Deno.test("a restarted node with another contract is compared again", async () =
 testSeeds(
   "compare() returns or throws a SyntaxError for any description",
   1,
-  (seed) => {
+  async (seed) => {
     const keys = [
       ...["type", "properties", "required", "items", "anyOf", "oneOf", "enum"],
       ...["const", "additionalProperties", "$ref", "__proto__", "email"],
@@ -627,7 +627,7 @@ testSeeds(
       ),
     }));
     const own = contract(SHOP).description;
-    fc.assert(
+    await fc.assert(
       fc.property(schema, schema, (data, reply) => {
         const rule = { data, reply, codec: reply, version: data };
         const theirs = JSON.stringify({ "user.created": rule, price: rule });

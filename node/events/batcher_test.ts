@@ -948,7 +948,7 @@ for (const direct of [true, false]) {
     1,
     async (seed) => {
       await fc.assert(
-        fc.asyncProperty(
+        fc.property(
           fc.array(step, { minLength: 30, maxLength: 250 }),
           (steps) => new Model(direct).run(steps),
         ),

@@ -518,7 +518,7 @@ Deno.test("Interest measures latencies only while they are read", () => {
 testSeeds(
   "readInterest() decodes encoded messages, and throws only a SyntaxError for others",
   1,
-  (seed) => {
+  async (seed) => {
     const text = fc.string({ minLength: 1, maxLength: 40, unit: "binary" })
       .filter((one) => !/(^|\.)>\./.test(one) && one.isWellFormed());
     const subscription = fc.record({
@@ -537,7 +537,7 @@ testSeeds(
       ),
     });
     const version = { incarnation: 2 ** 52 + 1, run: 0xffff_fffe, sequence: 9 };
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(subscription, { maxLength: 8 }),
         fc.array(subscription, { maxLength: 3 }),

@@ -1,17 +1,17 @@
 import { assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { testSeeds } from "../../tests/harness/seeds.ts";
 import { ChunkedCopier } from "./ingress.ts";
 
 testSeeds(
   "ChunkedCopier.copy() returns copies that do not share bytes",
   1,
-  (seed) => {
+  async (seed) => {
     const lengths = fc.array(fc.oneof(fc.nat(40), fc.nat(1_000)), {
       minLength: 50,
       maxLength: 200,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(lengths, (lengths) => {
         const copier = new ChunkedCopier();
         const source = new Uint8Array(1_000);

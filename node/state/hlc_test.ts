@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { testSeeds } from "../../tests/harness/seeds.ts";
 import { virtualWorld } from "../tests/_world.ts";
 import { hybridClock } from "./clock.ts";
@@ -8,9 +8,9 @@ import { compareStamps, HybridClock, type Stamp } from "./hlc.ts";
 testSeeds(
   "HybridClock.now() always increases, and is never before the time of day",
   1,
-  (seed) => {
+  async (seed) => {
     const times = fc.array(fc.integer({ min: 0, max: 100 }), { maxLength: 50 });
-    fc.assert(
+    await fc.assert(
       fc.property(times, (all) => {
         let wall = 0;
         const clock = new HybridClock(() => wall);
@@ -27,24 +27,28 @@ testSeeds(
   },
 );
 
-testSeeds("HybridClock.now() is after all received timestamps", 1, (seed) => {
-  const stamps = fc.array(
-    fc.record({
-      time: fc.integer({ min: 0, max: 20 }),
-      counter: fc.integer({ min: 0, max: 65_535 }),
-    }),
-    { maxLength: 20 },
-  );
-  fc.assert(
-    fc.property(stamps, (all) => {
-      const clock = new HybridClock(() => 10);
-      for (const { time, counter } of all) clock.witness(time, counter);
-      const stamp = clock.now();
-      for (const other of all) assert(compareStamps(stamp, other) > 0);
-    }),
-    { seed },
-  );
-});
+testSeeds(
+  "HybridClock.now() is after all received timestamps",
+  1,
+  async (seed) => {
+    const stamps = fc.array(
+      fc.record({
+        time: fc.integer({ min: 0, max: 20 }),
+        counter: fc.integer({ min: 0, max: 65_535 }),
+      }),
+      { maxLength: 20 },
+    );
+    await fc.assert(
+      fc.property(stamps, (all) => {
+        const clock = new HybridClock(() => 10);
+        for (const { time, counter } of all) clock.witness(time, counter);
+        const stamp = clock.now();
+        for (const other of all) assert(compareStamps(stamp, other) > 0);
+      }),
+      { seed },
+    );
+  },
+);
 
 Deno.test("HybridClock continues after the last timestamp of an earlier run", () => {
   const clock = new HybridClock(() => 5);

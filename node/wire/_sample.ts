@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { testSeeds } from "../../tests/harness/seeds.ts";
 
 /**
@@ -23,9 +23,9 @@ export function sample<T>(
   testSeeds(
     `${name}: malformed bytes cause a SyntaxError at worst`,
     1,
-    (seed) => {
+    async (seed) => {
       const change = fc.tuple(fc.nat(released.length - 1), fc.nat(255));
-      fc.assert(
+      await fc.assert(
         fc.property(
           fc.array(change, { maxLength: 4 }),
           fc.option(fc.nat(released.length)),

@@ -464,7 +464,7 @@ Deno.test("BatchWriter.lastData is right with a codec that cannot encode in plac
 testSeeds(
   "BatchWriter.copy() copies an open batch, and both can be continued",
   1,
-  (seed) => {
+  async (seed) => {
     const names = Array.from({ length: 300 }, (_, i) => utf8(`n${i}`));
     const value = fc.oneof(
       fc.string(),
@@ -486,7 +486,7 @@ testSeeds(
         request: NO_REQUEST,
         data: value === undefined ? null : codec.encode(value),
       }));
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(entry, { minLength: 1, maxLength: 60 }),
         entries,
@@ -586,7 +586,7 @@ Deno.test("BatchWriter.rewind() reuses a slab after all its batches are released
 testSeeds(
   "BatchWriter reuses a slab only after all its batches are released",
   1,
-  (seed) => {
+  async (seed) => {
     const step = fc.record({
       size: fc.oneof(
         { weight: 5, arbitrary: fc.nat(200) },
@@ -601,7 +601,7 @@ testSeeds(
       writer: fc.nat(1),
     });
     let again = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(step, { minLength: 100, maxLength: 300 }),
         (steps) => {

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { testSeeds } from "../../tests/harness/seeds.ts";
 import { Reader, Writer } from "./bytes.ts";
 
@@ -51,8 +51,8 @@ function read(fields: readonly Field[], reader: Reader): Field[] {
 testSeeds(
   "Reader returns what a Writer wrote, also within a longer buffer",
   1,
-  (seed) => {
-    fc.assert(
+  async (seed) => {
+    await fc.assert(
       fc.property(fc.array(field), fc.nat(9), (fields, before) => {
         const bytes = written(fields);
         const longer = new Uint8Array(before + bytes.length + 9).fill(0xff);
@@ -69,8 +69,8 @@ testSeeds(
   },
 );
 
-testSeeds("Reader rejects bytes that are cut short", 1, (seed) => {
-  fc.assert(
+testSeeds("Reader rejects bytes that are cut short", 1, async (seed) => {
+  await fc.assert(
     fc.property(fc.array(field, { minLength: 1 }), fc.nat(), (fields, cut) => {
       const bytes = written(fields);
       const short = bytes.subarray(0, cut % bytes.length);

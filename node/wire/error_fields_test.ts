@@ -35,8 +35,8 @@ Deno.test("writeErrorFields() encodes only the name and the code", () => {
 testSeeds(
   "readErrorFields() accepts any bytes, and returns only short strings and numbers",
   1,
-  (seed) => {
-    fc.assert(
+  async (seed) => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 300 }), (bytes) => {
         const { errorName = "", code = "", ...rest } = readErrorFields(bytes);
         assertEquals(rest, {});

@@ -57,9 +57,9 @@ Deno.test("writeExtras() throws above the maximum length", () => {
 testSeeds(
   "areExtras() returns true for exactly those bytes that extraIn() can read",
   1,
-  (seed) => {
+  async (seed) => {
     const small = fc.uint8Array({ maxLength: 12 });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(fc.tuple(fc.nat(255), small), { maxLength: 5 }),
         fc.nat(80),
@@ -87,29 +87,33 @@ testSeeds(
   },
 );
 
-testSeeds("readHeaders() decodes the output of writeHeaders()", 1, (seed) => {
-  const text = fc.string({ unit: "grapheme", maxLength: 10 });
-  const name = text.filter((one) => one !== "");
-  fc.assert(
-    fc.property(
-      fc.array(fc.tuple(name, text), { minLength: 1, maxLength: 20 }),
-      (entries) => {
-        const headers = new Map(entries);
-        const extras = writeHeaders(headers);
-        if (extras === null) throw new Error("nothing was written");
-        assertEquals(areExtras(extras, 0, extras.length), true);
-        assertEquals(readHeaders(extras, 0, extras.length), headers);
-      },
-    ),
-    { seed },
-  );
-});
+testSeeds(
+  "readHeaders() decodes the output of writeHeaders()",
+  1,
+  async (seed) => {
+    const text = fc.string({ unit: "grapheme", maxLength: 10 });
+    const name = text.filter((one) => one !== "");
+    await fc.assert(
+      fc.property(
+        fc.array(fc.tuple(name, text), { minLength: 1, maxLength: 20 }),
+        (entries) => {
+          const headers = new Map(entries);
+          const extras = writeHeaders(headers);
+          if (extras === null) throw new Error("nothing was written");
+          assertEquals(areExtras(extras, 0, extras.length), true);
+          assertEquals(readHeaders(extras, 0, extras.length), headers);
+        },
+      ),
+      { seed },
+    );
+  },
+);
 
 testSeeds(
   "readHeaders() accepts any bytes, and returns at most 64 headers",
   1,
-  (seed) => {
-    fc.assert(
+  async (seed) => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 2_000 }), (bytes) => {
         const extras = writeExtras([[EXTRA_HEADERS, bytes]]);
         assertEquals(readHeaders(extras, 0, extras.length).size <= 64, true);

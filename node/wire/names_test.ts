@@ -42,30 +42,34 @@ Deno.test("Pattern.of() accepts wildcards only as whole tokens", () => {
   }
 });
 
-testSeeds("Pattern.matches() agrees with a regular expression", 1, (seed) => {
-  const token = fc.constantFrom("a", "b", "", "*", "c");
-  fc.assert(
-    fc.property(
-      fc.array(token, { minLength: 1, maxLength: 4 }),
-      fc.boolean(),
-      fc.array(fc.constantFrom("a", "b", "", "c"), {
-        minLength: 1,
-        maxLength: 5,
-      }),
-      (tokens, hasRest, name) => {
-        const text = [...tokens, ...(hasRest ? [">"] : [])].join(".");
-        const pattern = Pattern.of(text);
-        if (pattern === null) return;
-        const expression = tokens
-          .map((one) => one === "*" ? "[^.]*" : one).join("\\.") +
-          (hasRest ? "\\..*" : "");
-        const expected = new RegExp(`^(?:${expression})$`);
-        assertEquals(pattern.matches(name), expected.test(name.join(".")));
-      },
-    ),
-    { seed, numRuns: 2_000 },
-  );
-});
+testSeeds(
+  "Pattern.matches() agrees with a regular expression",
+  1,
+  async (seed) => {
+    const token = fc.constantFrom("a", "b", "", "*", "c");
+    await fc.assert(
+      fc.property(
+        fc.array(token, { minLength: 1, maxLength: 4 }),
+        fc.boolean(),
+        fc.array(fc.constantFrom("a", "b", "", "c"), {
+          minLength: 1,
+          maxLength: 5,
+        }),
+        (tokens, hasRest, name) => {
+          const text = [...tokens, ...(hasRest ? [">"] : [])].join(".");
+          const pattern = Pattern.of(text);
+          if (pattern === null) return;
+          const expression = tokens
+            .map((one) => one === "*" ? "[^.]*" : one).join("\\.") +
+            (hasRest ? "\\..*" : "");
+          const expected = new RegExp(`^(?:${expression})$`);
+          assertEquals(pattern.matches(name), expected.test(name.join(".")));
+        },
+      ),
+      { seed, numRuns: 2_000 },
+    );
+  },
+);
 
 Deno.test("encodeName() rejects invalid names", () => {
   assertEquals(encodeName("é"), new TextEncoder().encode("é"));

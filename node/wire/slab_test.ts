@@ -41,7 +41,7 @@ Deno.test("SlabPool.take() reuses only free slabs of the requested size", () => 
   assert(pool.take(100) !== first, "it was given twice");
 });
 
-testSeeds("SlabPool never returns a slab that is in use", 1, (seed) => {
+testSeeds("SlabPool never returns a slab that is in use", 1, async (seed) => {
   const step = fc.oneof(
     {
       weight: 10,
@@ -52,7 +52,7 @@ testSeeds("SlabPool never returns a slab that is in use", 1, (seed) => {
     { weight: 1, arbitrary: fc.constant({ clear: true }) },
   );
   let again = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 50, maxLength: 100 }), (steps) => {
       const pool = new SlabPool();
       // Holds a slab once for each of its users.

@@ -1,5 +1,5 @@
 import { assertEquals, assertStrictEquals, assertThrows } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { testSeeds } from "../../tests/harness/seeds.ts";
 import { StringCache } from "./string_cache.ts";
 
@@ -8,14 +8,14 @@ const malformed = (): Error => new SyntaxError("malformed");
 testSeeds(
   "StringCache decodes correctly, whatever it has cached",
   1,
-  (seed) => {
+  async (seed) => {
     const texts = new StringCache(malformed);
     const encoder = new TextEncoder();
     const text = fc.oneof(
       fc.constantFrom("order.created", "order.deleted", "\ufeffa", "größe"),
       fc.string({ unit: "binary", maxLength: 80 }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(text, fc.nat(5), (text, start) => {
         const bytes = encoder.encode("#".repeat(start) + text + "#");
         const expected = new TextDecoder("utf-8", { ignoreBOM: true })

@@ -1,10 +1,10 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { testSeeds } from "../../tests/harness/seeds.ts";
 import { MalformedError, Reader, Writer } from "./bytes.ts";
 
-testSeeds("Reader reads what Writer wrote", 1, (seed) => {
-  fc.assert(
+testSeeds("Reader reads what Writer wrote", 1, async (seed) => {
+  await fc.assert(
     fc.property(
       fc.nat(0xff),
       fc.nat(0xffff),

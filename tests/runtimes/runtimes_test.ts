@@ -232,7 +232,7 @@ Deno.test({
     for (const name of ["testing", "search"]) {
       const { success, stderr } = await new Deno.Command(Deno.execPath(), {
         args: [
-          ...["run", "-A", `--config=${TEST_CONFIG}`, "npm:esbuild@0.28.0"],
+          ...["run", "-A", `--config=${TEST_CONFIG}`, "npm:esbuild@0.28.2"],
           ...["--bundle", "--platform=browser", "--format=esm"],
           new URL(`../../dist/${name}.js`, import.meta.url).pathname,
         ],

@@ -317,7 +317,7 @@ function brokenByOthers(
     if (isTest || TOOLING.has(folder)) return [];
     return [`"msgpackr" only in *_test.ts, tools/ and bench/`];
   }
-  if (name === "@peculiar/x509") {
+  if (name === "@peculiar/x509" || name === "reflect-metadata") {
     const isFree = isTest || TOOLING.has(folder) || folder === "examples";
     if (path === "transport/x509.ts" || isFree) return [];
     return [

@@ -6,7 +6,7 @@ import { scan } from "../checks/scan.ts";
 
 /** Matches the specifiers of other packages that a published module may import. Ours are exact, as they use each other's internal entries. */
 const PUBLISHED =
-  /^jsr:@std\/[a-z]+@\^\d|^jsr:\/?@devts\/[a-z]+@\d|^npm:\/?(?:croner|d3-force|fast-check|lib0|pg|tinyqueue|y-protocols|yjs|@bull-board\/api|@peculiar\/x509|@nats-io\/(?:jetstream|transport-node))@\^?\d|^node:[a-z0-9_/]+$/;
+  /^jsr:@std\/[a-z]+@\^\d|^jsr:\/?@devts\/[a-z]+@\d|^npm:\/?(?:croner|d3-force|fast-check|lib0|pg|reflect-metadata|tinyqueue|y-protocols|yjs|@bull-board\/api|@peculiar\/x509|@nats-io\/(?:jetstream|transport-node))@\^?\d|^node:[a-z0-9_/]+$/;
 
 /** Matches a path that is too long for JSR, has other characters than it allows, or a reserved name. */
 const REFUSED_PATH =

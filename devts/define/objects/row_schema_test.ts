@@ -3,7 +3,7 @@ import { Buffer } from "node:buffer";
 import { msgpackr } from "@devts/protocol/msgpackr";
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import { type Type, type } from "arktype";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as v from "valibot";
 import { z } from "zod";
 import { isRecord, mapParts } from "@devts/node/internal";
@@ -127,14 +127,14 @@ function defined(value: unknown): unknown {
 testSeeds(
   "get returns the output of the schema, and set takes that again",
   1,
-  (seed) => {
+  async (seed) => {
     const cases = objectsOf(shapes(2)).chain(([zod, valibot, ark, values]) =>
       fc.array(values, { minLength: 3, maxLength: 3 }).map((all) => ({
         schemas: () => [zod, valibot, ark] as const,
         all,
       }))
     );
-    fc.assert(
+    await fc.assert(
       fc.property(cases, fc.boolean(), ({ schemas, all }, hasVersion) => {
         for (const schema of schemas()) {
           const { store, warnings } = storeOf({

@@ -5,7 +5,7 @@ import type {
   WatchSource,
 } from "@devts/node/objects/internal";
 import { VirtualClock } from "@devts/routing/testing";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { testSeeds } from "../../../tests/harness/seeds.ts";
 import { cursorOf } from "./cursors.ts";
 import { Follower, journalsOf } from "./follower.ts";
@@ -143,7 +143,7 @@ for (const hasFaults of [false, true]) {
     ];
     const step = fc.tuple(fc.constantFrom(...kinds), fc.nat(2), fc.nat(2));
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(step, { minLength: 20, maxLength: 60 }),
         async (steps) => {
           const world = new World();

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { testSeeds } from "../../../tests/harness/seeds.ts";
 import { bodyOf, readPacket, type Segment, writePacket } from "./segments.ts";
 
@@ -25,8 +25,8 @@ const segments = fc.array(fc.oneof(
   ),
 ));
 
-testSeeds("a packet reads back as it was written", 1, (seed) => {
-  fc.assert(
+testSeeds("a packet reads back as it was written", 1, async (seed) => {
+  await fc.assert(
     fc.property(
       segments,
       (all) => assertEquals(readPacket(writePacket(all)), all),
@@ -38,8 +38,8 @@ testSeeds("a packet reads back as it was written", 1, (seed) => {
 testSeeds(
   "a damaged or cut packet is refused, or is exactly that of other segments",
   1,
-  (seed) => {
-    fc.assert(
+  async (seed) => {
+    await fc.assert(
       fc.property(
         segments,
         fc.nat(),

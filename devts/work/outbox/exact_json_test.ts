@@ -1,13 +1,13 @@
 import { assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { testSeeds } from "../../../tests/harness/seeds.ts";
 import { parseExactly } from "./exact_json.ts";
 
 const CASES = 1_000;
 
-testSeeds("every integer of 64 bits keeps its digits", 1, (seed) => {
+testSeeds("every integer of 64 bits keeps its digits", 1, async (seed) => {
   const integer = fc.bigInt(-(2n ** 63n), 2n ** 64n - 1n);
-  fc.assert(
+  await fc.assert(
     fc.property(integer, fc.constantFrom("", ".00"), (n, zeros) => {
       const expected = Number.isSafeInteger(Number(n)) ? Number(n) : n;
       assertEquals(parseExactly(`{"id": [${n}${zeros}]}`), { id: [expected] });
@@ -32,8 +32,8 @@ Deno.test("a float just outside of 64 bits stays a number", () => {
   );
 });
 
-testSeeds("all other JSON is read as usual", 1, (seed) => {
-  fc.assert(
+testSeeds("all other JSON is read as usual", 1, async (seed) => {
+  await fc.assert(
     fc.property(fc.jsonValue(), (value) => {
       const text = JSON.stringify([
         value,

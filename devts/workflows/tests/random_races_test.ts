@@ -1,6 +1,6 @@
 /** Functions that race waits at random. The test runs a few seeds; `SEEDS=1000` runs many. */
 import { assertEquals, assertMatch } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { testSeeds } from "../../../tests/harness/seeds.ts";
 import { seededUuids } from "../../../tests/harness/uuids.ts";
 import type { Step } from "../mod.ts";
@@ -125,7 +125,7 @@ for (const [name, ruleSet, program] of CASES) {
     lab.ruleSet = ruleSet;
     const flow = await lab.deploy(program, { keep: 3 * DAY });
     const mayFail = program === dropsLosers;
-    const getsAll = fc.asyncProperty(ROUNDS, SENDS, async (all, sends) => {
+    const getsAll = fc.property(ROUNDS, SENDS, async (all, sends) => {
       const id = await flow.start(all);
       const sent: number[] = [];
       for (const names of sends) {

@@ -1,18 +1,18 @@
 import { assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { testSeeds } from "../../../tests/harness/seeds.ts";
 import { Expiries } from "./expiries.ts";
 
 testSeeds(
   "Expiries finds expired entries, also after their times have changed",
   1,
-  (seed) => {
+  async (seed) => {
     const step = fc.record({
       slot: fc.nat(40),
       time: fc.nat(60),
       now: fc.option(fc.nat(60)),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
         const expiries = new Expiries();
         const times = new Map<number, number>();

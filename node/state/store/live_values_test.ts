@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { testSeeds } from "../../../tests/harness/seeds.ts";
 import { LiveValues } from "./live_values.ts";
 import { SlotTable } from "./slot_table.ts";
@@ -61,7 +61,7 @@ class Pair {
 testSeeds(
   "LiveValues has the entries and the order of a Map, also while iterations run",
   1,
-  (seed) => {
+  async (seed) => {
     const key = fc.integer({ min: 0, max: 60 }).map(String);
     const step = fc.oneof(
       { weight: 8, arbitrary: fc.tuple(fc.constant("set"), key, fc.nat(9)) },
@@ -72,7 +72,7 @@ testSeeds(
       },
       { weight: 3, arbitrary: fc.tuple(fc.constant("next"), key, fc.nat(9)) },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(step, { maxLength: 200, size: "max" }),
         fc.integer({ min: 0, max: 40 }),

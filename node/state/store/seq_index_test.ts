@@ -1,19 +1,19 @@
 import { assert, assertEquals } from "@std/assert";
 import { seededRandom } from "@devts/routing/testing";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { testSeeds } from "../../../tests/harness/seeds.ts";
 import { SeqIndex } from "./seq_index.ts";
 
 testSeeds(
   "SeqIndex.after() finds the first higher number, in any order of additions",
   1,
-  (seed) => {
+  async (seed) => {
     const number = fc.oneof(
       fc.nat(50),
       fc.nat(2 ** 20),
       fc.integer({ min: 2 ** 44, max: 2 ** 48 }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(number, { maxLength: 400 }),
         number,

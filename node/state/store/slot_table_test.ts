@@ -1,17 +1,17 @@
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { testSeeds } from "../../../tests/harness/seeds.ts";
 import { SlotTable } from "./slot_table.ts";
 
 testSeeds(
   "SlotTable.find() finds added keys until they are removed",
   1,
-  (seed) => {
+  async (seed) => {
     const step = fc.record({
       key: fc.integer({ min: 0, max: 60 }).map((n) => `key ${n}`),
       adds: fc.boolean(),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(step, { maxLength: 300 }),
         fc.double({ min: 0, max: 1, maxExcluded: true, noNaN: true }),

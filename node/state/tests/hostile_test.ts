@@ -1,6 +1,6 @@
 /** Invalid messages to a store: it merges nothing of them, and throws documented errors only. */
 import { assert, assertEquals, assertThrows } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { msgpackr } from "@devts/protocol/msgpackr";
 import { testSeeds } from "../../../tests/harness/seeds.ts";
 import { Reader, ValueCodec, Writer } from "../../wire/bytes.ts";
@@ -142,14 +142,14 @@ Deno.test("Store refuses messages of another version", () => {
 testSeeds(
   "Store throws only documented errors for mutated messages, and merges all or nothing",
   1,
-  (seed) => {
+  async (seed) => {
     const spans = [{ id: "b@1", from: 0, to: 4 }];
     const sample = message({ spans }, [{ seq: 1 }, { seq: 2 }, { seq: 4 }]);
     const change = fc.record({
       at: fc.nat(sample.length - 1),
       to: fc.integer({ min: 0, max: 255 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(change, { minLength: 1, maxLength: 4 }),
         fc.nat(sample.length),

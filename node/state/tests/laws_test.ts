@@ -1,6 +1,6 @@
 /** Random writes on three nodes whose messages are lost, duplicated and reordered. */
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { testSeeds } from "../../../tests/harness/seeds.ts";
 import type { Behaviour } from "../../behaviours/scope.ts";
 import { Entries, type Write } from "../store/entries.ts";
@@ -53,7 +53,7 @@ function law<S extends ReplicatedState>(name: string, kind: Kind<S>): void {
     async (seed) => {
       const steps = fc.array(step, { maxLength: 40 });
       await fc.assert(
-        fc.asyncProperty(steps, (plan) => run(kind, plan)),
+        fc.property(steps, (plan) => run(kind, plan)),
         { seed, numRuns: CASES },
       );
     },
@@ -257,7 +257,7 @@ law("set()", {
 testSeeds(
   "Entries.merge() is associative, commutative and idempotent",
   1,
-  (seed) => {
+  async (seed) => {
     const write = fc.record({
       key: fc.integer({ min: 0, max: 3 }),
       replica: fc.integer({ min: 0, max: 2 }),
@@ -272,7 +272,7 @@ testSeeds(
         }),
       )
     );
-    fc.assert(
+    await fc.assert(
       fc.property(orders, ([one, other]) => {
         const [a, b] = [merged(one), merged(other)];
         assertEquals(a.digest(), b.digest());

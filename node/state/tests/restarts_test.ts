@@ -1,6 +1,6 @@
 /** Counters on three nodes that restart again and again, in random orders. */
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { testSeeds } from "../../../tests/harness/seeds.ts";
 import type { Behaviour } from "../../behaviours/scope.ts";
 import { Mesh } from "./_mesh.ts";
@@ -51,7 +51,7 @@ async function countsOnce(
     choice: fc.integer({ min: 0, max: 15 }),
   });
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(step, { maxLength: 40 }),
       (plan) => runSteps(plan, make),
     ),

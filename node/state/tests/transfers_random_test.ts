@@ -4,7 +4,7 @@
  * is written by one store.
  */
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { msgpackr } from "@devts/protocol/msgpackr";
 import { ARE_USUAL_SEEDS, testSeeds } from "../../../tests/harness/seeds.ts";
 import { Reader } from "../../wire/bytes.ts";
@@ -235,7 +235,7 @@ testSeeds(
     });
     let interrupted = 0;
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(step, { minLength: 10, maxLength: 60 }),
         async (steps) => {
           const stores = new Stores();

@@ -1,4 +1,4 @@
 // Replaces `@std/cli` in this checkout with its npm build, so that development needs only the npm
 // registry. Published packages depend on `jsr:@std/cli`.
 // @ts-types="./mod.d.ts"
-export * from "npm:deno-std@1.4.0/cli/parse_args.js";
+export * from "npm:deno-std@1.6.0/cli/parse-args.js";
