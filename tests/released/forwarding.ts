@@ -94,10 +94,15 @@ export async function forwardToThisCheckout(release: Tree): Promise<void> {
     export const mutantTest = (name) => ({ name, fn: importMutant });`,
   );
   const scopes = { [ROOT.href]: await importMapOf(ours, release.root) };
+  // Our libraries can be newer than the release allows.
+  const { minimumDependencyAge } = ours.config;
   for await (const file of filesUnder(release.root, "deno.json")) {
     const config = parseConfig(await Deno.readTextFile(file));
     if (config.workspace === undefined) continue;
-    await Deno.writeTextFile(file, JSON.stringify({ ...config, scopes }));
+    await Deno.writeTextFile(
+      file,
+      JSON.stringify({ ...config, scopes, minimumDependencyAge }),
+    );
   }
 }
 

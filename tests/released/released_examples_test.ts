@@ -1,4 +1,5 @@
 /** The examples and pages of released versions work with this one, as programs of users do. */
+import { propertiesOf } from "@devts/node/internal";
 import { assert, assertEquals } from "@std/assert";
 import { EXAMPLES, FOLDERS } from "../../examples/tests/_examples.ts";
 import { IS_GATE, leftOut } from "../../tools/runner/_depth.ts";
@@ -47,6 +48,11 @@ const MARKUP = [2, 3].map((
 const PATHS = ["README.md", "docs", "examples"];
 /** The configuration that links the packages, and has the libraries of the examples. */
 const CONFIG = "examples/deno.json";
+/** Released examples keep their versions of these libraries, as applications do. */
+const LIBRARIES = {
+  "@electric-sql/pglite": "npm:@electric-sql/pglite@^0.3",
+  "@peculiar/x509": "npm:@peculiar/x509@1.14.3",
+};
 /**
  * Tests of the command line, and of a demonstration that gives up after 10 s, also on a busy machine. `inspect_workflows`
  * clicks through the former layout of the dashboard; our version of it has the same checks of the routes.
@@ -110,6 +116,14 @@ async function run(
   for (const file of [CONFIG, "examples/deno.lock"]) {
     await Deno.copyFile(new URL(file, ROOT), new URL(file, root));
   }
+  const config = new URL(CONFIG, root);
+  await Deno.writeTextFile(
+    config,
+    JSON.stringify({
+      ...propertiesOf(JSON.parse(await Deno.readTextFile(config))),
+      scopes: { "./": LIBRARIES },
+    }),
+  );
   const { tests = [], long = [] } = Object.groupBy(
     await changedTests(root),
     (test) => !IS_GATE || isInGate(test) ? "tests" : "long",
