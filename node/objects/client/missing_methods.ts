@@ -5,6 +5,7 @@
  *
  * Servers list their methods in the report for tools. One that does not say counts as having the method.
  */
+import { pause } from "@devts/routing/clock";
 import { isAway } from "../../behaviours/members.ts";
 import type { Scope } from "../../behaviours/scope.ts";
 import { warnEvery } from "../../common/warnings.ts";
@@ -113,8 +114,9 @@ export class MissingMethods {
     if (known) return known;
     const finding = this.#ask(node, method).catch(() => false);
     this.#findings.set(name, finding);
-    const { clock } = this.#context.scope;
-    finding.then(() => clock.after(FRESH, () => this.#findings.delete(name)));
+    const { clock, signal } = this.#context.scope;
+    finding.then(() => pause(clock, FRESH, signal))
+      .then(() => this.#findings.delete(name));
     return finding;
   }
 

@@ -96,3 +96,21 @@ Deno.test("a server that left long ago keeps no call waiting", async () => {
   const error = await passFor(clock, assertRejects(call, ObjectError));
   assertEquals(error.reason, "method");
 });
+
+Deno.test("a node that closes right after a refused call leaves no timer", async () => {
+  await using world = virtualWorld();
+  const { clock } = world;
+  const start = starterOf(world);
+  const servers = [await start("a", Count), await start("b", Count)];
+  const web = await start("web", NewCount);
+  await pass(clock, 20_000);
+  const call = (): Promise<string> => web.counts.get("key").peek();
+  await passFor(clock, assertRejects(call, ObjectError));
+  const refused = clock.now();
+  for (const { node } of [web, ...servers]) await passFor(clock, node.close());
+  assert(
+    clock.now() - refused < 500,
+    `${clock.now() - refused} ms would let a leaked timer end`,
+  );
+  assertEquals(clock.pending, 0);
+});
