@@ -395,7 +395,7 @@ export function compose(
     throw new TypeError(
       isPromiseReplaced()
         ? "Cannot create a node: a library such as Bluebird has replaced the global Promise, and lacks Promise.withResolvers; import it under a name of its own"
-        : `Cannot create a node: ${defaults.tooOld()}; use Node.js 26, Deno 2.9, Bun 1.5, or a later version`,
+        : `Cannot create a node: ${defaults.tooOld()}; use Node.js 22.16, Deno 2.9, Bun 1.5, or a later version`,
     );
   }
   refuseText(options);
