@@ -141,10 +141,11 @@ class Person {
     await this.clicks(text);
   }
 
-  /** Closes the open dialog with a button. */
-  async submits(text = "Confirm"): Promise<void> {
+  /** Closes the open dialog with a button. By default that is the first one, which confirms a question. */
+  async submits(text?: string): Promise<void> {
     await this.#until(`document.querySelector("[role$=dialog]")`);
-    await this.clicks(text);
+    if (text) await this.clicks(text);
+    else await this.clicksIcon("[role=alertdialog] button:not([role])");
     await this.#until(`!document.querySelector("[role$=dialog]")`);
   }
 

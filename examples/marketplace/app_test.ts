@@ -12,10 +12,6 @@ import { createApi } from "./http.ts";
 import { DAY, Declined, type Payment } from "./model.ts";
 import type { Provider } from "./provider.ts";
 
-// PGlite takes seconds to start, so the tests use one instance, and each empties it.
-const client = await PGlite.create();
-Deno.test.afterAll(() => client.close());
-
 /** Declines each payment of the customer "broke", and the refunds of the customer "closed". */
 class FakeProvider implements Provider {
   readonly payments = new Map<string, string>();
@@ -37,10 +33,8 @@ class FakeProvider implements Provider {
 
 /** Starts a marketplace with three customers, in which the seller "sam" has three packs of tea. */
 async function open() {
-  await client.exec(`
-    drop table if exists orders, daily_sales;
-    drop schema if exists devts cascade`);
   const stack = new AsyncDisposableStack();
+  const client = stack.use(await PGlite.create());
   const start = new Date("2027-01-05T10:00Z");
   const clock = stack.use(testClock({ repeat: true, start }));
   const node = stack.use(createNode({

@@ -2,12 +2,10 @@ import { PGlite } from "@electric-sql/pglite";
 import { assertEquals, assertNotEquals, assertRejects } from "@std/assert";
 import { simulateApp } from "./simulate_app.ts";
 
-const database = await PGlite.create();
-Deno.test.afterAll(() => database.close());
-
 const USUAL = { setup() {}, run() {}, check() {}, seeds: 1, log() {} };
 
 Deno.test("each run gets an empty database, whose transactions are atomic and cannot stay open", async () => {
+  await using database = await PGlite.create();
   await database.exec("create schema own; create table own.old (n int)");
   await simulateApp({
     ...USUAL,
@@ -42,8 +40,7 @@ Deno.test("each run gets an empty database, whose transactions are atomic and ca
 
 Deno.test("a PGlite with a folder is refused, and keeps its data", async () => {
   const folder = await Deno.makeTempDir();
-  const loadDataDir = await database.dumpDataDir("none");
-  const stored = await PGlite.create(folder, { loadDataDir });
+  const stored = await PGlite.create(folder);
   try {
     await stored.exec("create table kept as select 1 as n");
     await assertRejects(
