@@ -1,5 +1,5 @@
-// `@peculiar/x509` needs this polyfill before it loads.
-import "reflect-metadata";
+// It loads the polyfill that `@peculiar/x509` needs.
+import "./x509.ts";
 import {
   BasicConstraintsExtension,
   cryptoProvider,
