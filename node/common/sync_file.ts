@@ -1,4 +1,4 @@
-/** Makes files durable. With Yarn's Plug'n'Play only `fsync` can, and under `node --permission` only the handle. */
+/** Makes files durable. With Yarn's Plug'n'Play only `fsync` can, and under `node --permission` at most the handle. */
 import { propertiesOf } from "./properties.ts";
 
 /** Syncs an open file or folder. The caller passes `fsync` of `node:fs`, which this module must not load in a browser. */
@@ -13,6 +13,12 @@ export async function syncFile(
   } catch (error) {
     // After an I/O error, a second sync can succeed although the data is lost.
     if (propertiesOf(error).code !== "ERR_ACCESS_DENIED") throw error;
-    await file.sync();
+    await file.sync().catch((cause: unknown) => {
+      if (propertiesOf(cause).code !== "ERR_ACCESS_DENIED") throw cause;
+      throw new Error(
+        "this version of Node.js forbids fsync under --permission, so a power failure could lose the file; make backups in a process without that flag",
+        { cause },
+      );
+    });
   }
 }
