@@ -16,7 +16,7 @@ export async function syncFile(
     await file.sync().catch((cause: unknown) => {
       if (propertiesOf(cause).code !== "ERR_ACCESS_DENIED") throw cause;
       throw new Error(
-        "this version of Node.js forbids fsync under --permission, so a power failure could lose the file; make backups in a process without that flag",
+        "this version of Node.js forbids fsync under --permission, so a power failure could lose the file; run this process without that flag, or use `devts backup`",
         { cause },
       );
     });

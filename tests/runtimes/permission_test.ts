@@ -1,5 +1,5 @@
 /** The permission model of Node.js. It needs `RUNTIMES=node`; `deno task npm` has to come first. */
-import { assert, assertEquals, assertStringIncludes } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
 import { tempFolder } from "../../node/storage/_files.ts";
 
 const PROGRAM = new URL("../harness/backups_program.ts", import.meta.url);
@@ -20,7 +20,7 @@ for (const runtime of Deno.env.get("RUNTIMES")?.split(",") ?? []) {
     const { success, stderr } = await run(PROGRAM.pathname, folder.path);
     const errors = new TextDecoder().decode(stderr);
     if ((await run("--eval", SYNC)).success) return assert(success, errors);
-    assertStringIncludes(errors, "in a process without that flag");
+    assertEquals(errors.match(/without that flag/g)?.length, 2, errors);
     const files = await Array.fromAsync(Deno.readDir(folder.path));
     assertEquals(files.filter(({ name }) => !name.startsWith("shop.db")), []);
   });

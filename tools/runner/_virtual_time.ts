@@ -16,7 +16,7 @@ if (SIMULATED.test(Deno.mainModule)) {
   globalThis.setTimeout = new Proxy(setTimeout, {
     apply(real, self: unknown, args: unknown[]): unknown {
       const delay = Number(args[1]);
-      // Between runs, PGlite sets a timer to flush its statistics. No test waits for it.
+      // Between runs, PGlite sets the timers of PostgreSQL, such as one to flush its statistics. No test waits for them.
       if (delay > 0 && !new Error().stack?.includes("__setitimer_js")) {
         mistake ??= new Error(
           `Cannot start a real timer of ${delay} ms in a simulation: use virtualWorld(), or move the test to a file that is no simulation`,
