@@ -1,11 +1,10 @@
 /** The examples and pages of released versions work with this one, as programs of users do. */
-import { propertiesOf } from "@devts/node/internal";
 import { assert, assertEquals } from "@std/assert";
 import { EXAMPLES, FOLDERS } from "../../examples/tests/_examples.ts";
 import { IS_GATE, leftOut } from "../../tools/runner/_depth.ts";
 import { isInGate } from "../../tools/runner/gate.ts";
 import { APART } from "../../tools/runner/tiers.ts";
-import { filesUnder, ROOT } from "../../tools/members.ts";
+import { filesUnder, parseConfig, ROOT } from "../../tools/members.ts";
 import {
   checkoutOf,
   PREVIOUS,
@@ -48,6 +47,7 @@ const MARKUP = [2, 3].map((
 const PATHS = ["README.md", "docs", "examples"];
 /** The configuration that links the packages, and has the libraries of the examples. */
 const CONFIG = "examples/deno.json";
+const LOCK = "examples/deno.lock";
 /** Released examples keep their versions of these libraries, as applications do. */
 const LIBRARIES = {
   "@electric-sql/pglite": "npm:@electric-sql/pglite@^0.3",
@@ -113,16 +113,11 @@ async function run(
 ): Promise<void> {
   const texts = [...REWORDED.get(version) ?? [], ...MARKUP];
   await copyPackages(root);
-  for (const file of [CONFIG, "examples/deno.lock"]) {
-    await Deno.copyFile(new URL(file, ROOT), new URL(file, root));
-  }
-  const config = new URL(CONFIG, root);
+  await Deno.copyFile(new URL(LOCK, ROOT), new URL(LOCK, root));
+  const config = parseConfig(await Deno.readTextFile(new URL(CONFIG, ROOT)));
   await Deno.writeTextFile(
-    config,
-    JSON.stringify({
-      ...propertiesOf(JSON.parse(await Deno.readTextFile(config))),
-      scopes: { "./": LIBRARIES },
-    }),
+    new URL(CONFIG, root),
+    JSON.stringify({ ...config, scopes: { "./": LIBRARIES } }),
   );
   const { tests = [], long = [] } = Object.groupBy(
     await changedTests(root),
