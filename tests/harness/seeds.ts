@@ -35,6 +35,11 @@ export function rounds(usual: number): number {
   return countOf("SEEDS") ?? usual;
 }
 
+/** Returns the first of `size` seeds of `simulateApp` for the seed of a test. It wraps around, as seeds have 32 bits. */
+export function batchStart(seed: number, size: number): number {
+  return 1 + size * (seed - 1) % 2 ** 31;
+}
+
 /**
  * Registers a test that runs once for each seed, and checks the invariants of objects meanwhile. `usual` is the number
  * of seeds unless `SEEDS` is set.

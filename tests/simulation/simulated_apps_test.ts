@@ -1,6 +1,6 @@
 /** Tests `simulateApp` with applications that have one mistake each, and with their corrected twins. */
 import { IS_GATE, leftOut } from "../../tools/runner/_depth.ts";
-import { testSeeds } from "../harness/seeds.ts";
+import { batchStart, testSeeds } from "../harness/seeds.ts";
 import { acceptsTwin, CASES, findsMistake } from "./apps/mod.ts";
 
 /** Number of simulated seeds for each seed of a test. They share the run without faults. */
@@ -16,6 +16,6 @@ for (const [at, one] of CASES.entries()) {
   testSeeds(
     `simulateApp accepts the twin of ${name}`,
     IS_GATE ? 1 : 4,
-    (seed) => acceptsTwin(one, 1 + BATCH * (seed - 1), BATCH),
+    (seed) => acceptsTwin(one, batchStart(seed, BATCH), BATCH),
   );
 }

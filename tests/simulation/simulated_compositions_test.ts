@@ -1,7 +1,7 @@
 /** Checks the totals of random compositions of all features, under the faults of `simulateApp`. */
 import { PGlite } from "@electric-sql/pglite";
 import { IS_GATE, leftOut } from "../../tools/runner/_depth.ts";
-import { testSeeds } from "../harness/seeds.ts";
+import { batchStart, testSeeds } from "../harness/seeds.ts";
 import {
   type Setting,
   simulateCompositions,
@@ -12,7 +12,7 @@ const BATCH = IS_GATE ? 2 : 4;
 
 async function simulate(setting: Setting, seed: number): Promise<void> {
   await simulateCompositions(setting, {
-    seed: 1 + BATCH * (seed - 1),
+    seed: batchStart(seed, BATCH),
     seeds: BATCH,
     servers: seed % 3 === 0 ? 1 : 3,
     log() {},

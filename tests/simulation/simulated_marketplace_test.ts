@@ -3,7 +3,7 @@ import { SimulationError } from "@devts/devts/testing";
 import { assert, assertMatch, assertRejects } from "@std/assert";
 import { mutantTest } from "../harness/_mutant.ts";
 import { simulateMarketplace } from "../../examples/tests/_marketplace.ts";
-import { testSeeds } from "../harness/seeds.ts";
+import { batchStart, testSeeds } from "../harness/seeds.ts";
 
 const PAYOUTS = { servers: 1, moments: /payout|withdrawAll/ };
 const BATCH = 20;
@@ -14,7 +14,7 @@ testSeeds(
   (seed) =>
     simulateMarketplace({
       ...PAYOUTS,
-      seed: 1 + BATCH * (seed - 1),
+      seed: batchStart(seed, BATCH),
       seeds: BATCH,
     }),
 );
