@@ -71,6 +71,12 @@ class Shop extends AsyncDisposableStack {
     if (signal === "SIGTERM") assertEquals(code, 0, server.log);
   }
 
+  /** Returns the last lines that each process has logged. */
+  logs(): string {
+    return [...this.#servers.values()]
+      .map(({ log }) => log.split("\n").slice(-10).join("\n")).join("\n");
+  }
+
   async usage(port: number, name: string): Promise<Sample> {
     const usage = propertiesOf(await this.#servers.get(port)?.ask("usage"));
     return Object.fromEntries(
@@ -108,7 +114,16 @@ async function soak(
     propertiesOf(await client.ask("progress"));
   const caughtUp = async (): Promise<void> => {
     const goal = Number((await progress()).placed) + 2 * RATE;
-    await eventually(async () => Number((await progress()).shipped) >= goal);
+    try {
+      await eventually(async () => Number((await progress()).shipped) >= goal);
+    } catch (cause) {
+      throw new Error(
+        `The shop has not shipped ${goal} orders in time: ${
+          JSON.stringify(await progress())
+        }\n${shop.logs()}`,
+        { cause },
+      );
+    }
   };
   await client.ask("load");
   for (const version of [{ hasDefaults: false }, released, {}]) {
