@@ -45,6 +45,9 @@ const MAX_ABANDONED = 4;
 /** Time for which the owner usually waits for the last hosts, in ms. */
 const GRACE = 20;
 
+/** Returns true if a wait is over. It calls `recheck` after an event that concerns only this wait, such as an answer. */
+type Condition = (recheck: () => void) => boolean;
+
 /** The hosts that store a partition. */
 export interface Hosts {
   readonly copies: readonly string[];
@@ -130,7 +133,10 @@ export class Quorum {
   #leaseEnd = 0;
   /** When it may ask for leases again. */
   #renewsAt = 0;
-  /** Called after each change: of the answers, of the hosts, and at the end. */
+  /**
+   * Called after each change that concerns all waits: of the hosts, and at the end. An answer wakes only its own wait.
+   * Otherwise, the work of a backlog grows quadratically, and blocks the event loop until the peers count it as failed.
+   */
   readonly #watchers = new Set<() => void>();
   #round: Promise<void> | null = null;
   #nextRound: Promise<void> | null = null;
@@ -343,7 +349,7 @@ export class Quorum {
     const has = (host: string): boolean => answers.has(host);
     let isOver = false;
     let cancel: (() => void) | null = null;
-    const isDone = (): boolean => {
+    const isDone: Condition = (recheck) => {
       if (key !== undefined && this.damageOf(key)) return true;
       if (!majorityHas(this.copies, has)) return false;
       const awaitsCopy = isRestoring &&
@@ -357,7 +363,7 @@ export class Quorum {
       if (!isWaiting) return true;
       cancel ??= clock.after(grace, () => {
         isOver = true;
-        this.#changed();
+        recheck();
       });
       return isOver;
     };
@@ -422,7 +428,7 @@ export class Quorum {
     question: (replica: Replica, term: Term) => Promise<Answer<T>>,
     onAnswer: (host: string, answer: T) => void,
     { isDone, grants = false, timeout }: {
-      readonly isDone: () => boolean;
+      readonly isDone: Condition;
       readonly grants?: boolean;
       readonly timeout?: number;
     },
@@ -434,7 +440,7 @@ export class Quorum {
     const isUnasked = (host: string): boolean =>
       again.get(host) !== Infinity && this.#mayAsk(host);
     let isAbandoned = false;
-    const ask = (): boolean => {
+    const ask: Condition = (recheck) => {
       const now = clock.now();
       for (const host of this.members) {
         if ((again.get(host) ?? 0) > now || !this.isAlive(host)) continue;
@@ -446,10 +452,10 @@ export class Quorum {
           if (isAbandoned) this.#countAbandoned(host, -1);
           if (isOk(answer)) onAnswer(host, answer.ok);
           else again.set(host, clock.now() + RETRY);
-          this.#changed();
+          recheck();
         });
       }
-      return isDone();
+      return isDone(recheck);
     };
     try {
       await this.#until(ask, () => this.members.some(isUnasked), timeout);
@@ -469,6 +475,8 @@ export class Quorum {
     const count = (counts.get(host) ?? 0) + change;
     if (count > 0) counts.set(host, count);
     else counts.delete(host);
+    // The host may be asked again.
+    if (change < 0 && count === MAX_ABANDONED - 1) this.#changed();
   }
 
   async #seal(host: string): Promise<void> {
@@ -506,7 +514,7 @@ export class Quorum {
    * returns true: thousands of partitions may wait for a slow database.
    */
   #until(
-    condition: () => boolean,
+    condition: Condition,
     needsPolls?: () => boolean,
     timeout = OUTAGE_TIMEOUT,
   ): Promise<void> {
@@ -516,7 +524,8 @@ export class Quorum {
     let cancel = (): void => {};
     let dueAt = Infinity;
     const check = (isLate = false): void => {
-      const isDone = !this.isLost && condition();
+      if (!this.#watchers.has(check)) return;
+      const isDone = !this.isLost && condition(check);
       if (!isDone && !this.isLost && !isLate) return plan();
       this.#watchers.delete(check);
       cancel();

@@ -177,3 +177,38 @@ Deno.test("questions do not pile up at hosts that answer only after an outage", 
   outage.resolve({ ok: true });
   assertEquals((await clock.settle(answers, 100)).size, HOSTS.copies.length);
 });
+
+for (const prompt of [1, 2, 3]) {
+  Deno.test(`if ${prompt} of 3 hosts answer in time, the work of waiting reads grows linearly`, async () => {
+    /** Returns how often the owner looks at its clock, which it does in each check of a read. */
+    async function checksOf(reads: number): Promise<number> {
+      const clock = new VirtualClock();
+      let checks = 0;
+      const { quorums: [quorum] } = await start(clock, {
+        now: () => (checks++, clock.now()),
+        after: (ms, callback) => clock.after(ms, callback),
+        soon: (callback) => clock.soon(callback),
+      });
+      assert(quorum);
+      checks = 0;
+      const ends = Promise.allSettled(Array.from({ length: reads }, () => {
+        let asked = 0;
+        return quorum.gather(() =>
+          new Promise<Answer<true>>((resolve) =>
+            clock.after(
+              asked++ < prompt ? 1 : 6_000,
+              () => resolve({ ok: true }),
+            )
+          )
+        );
+      }));
+      await pass(clock, 7_000);
+      for (const { status } of await ends) {
+        assertEquals(status, prompt > 1 ? "fulfilled" : "rejected");
+      }
+      return checks;
+    }
+    const [few, many] = [await checksOf(20), await checksOf(200)];
+    assert(many <= 11 * few, `${few} checks for 20 reads, and ${many} for 200`);
+  });
+}
