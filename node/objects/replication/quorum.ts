@@ -523,9 +523,11 @@ export class Quorum {
     const end = clock.now() + timeout;
     let cancel = (): void => {};
     let dueAt = Infinity;
+    const recheck = (): void => {
+      if (this.#watchers.has(check)) check();
+    };
     const check = (isLate = false): void => {
-      if (!this.#watchers.has(check)) return;
-      const isDone = !this.isLost && condition(check);
+      const isDone = !this.isLost && condition(recheck);
       if (!isDone && !this.isLost && !isLate) return plan();
       this.#watchers.delete(check);
       cancel();
