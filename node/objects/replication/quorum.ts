@@ -134,8 +134,9 @@ export class Quorum {
   /** When it may ask for leases again. */
   #renewsAt = 0;
   /**
-   * Called after each change that concerns all waits: of the hosts, and at the end. An answer wakes only its own wait.
-   * Otherwise, the work of a backlog grows quadratically, and blocks the event loop until the peers count it as failed.
+   * Called after each change that concerns all waits: other hosts, a seal, a host that may be asked again, and the end.
+   * An answer wakes only its own wait. Otherwise, the work of a backlog grows quadratically, and blocks the event loop
+   * until the peers count this server as failed.
    */
   readonly #watchers = new Set<() => void>();
   #round: Promise<void> | null = null;
@@ -370,9 +371,9 @@ export class Quorum {
     const add = (host: string, answer: T): void =>
       void answers.set(host, answer);
     const timeout = OUTAGE_TIMEOUT + (isRestoring ? RESTORE_WAIT : 0);
-    await this.#askAll(question, add, { isDone, timeout }).finally(() =>
-      cancel?.()
-    );
+    // No event says when a restore stops waiting for a host.
+    await this.#askAll(question, add, { isDone, timeout, polls: isRestoring })
+      .finally(() => cancel?.());
     return answers;
   }
 
@@ -427,9 +428,11 @@ export class Quorum {
   async #askAll<T>(
     question: (replica: Replica, term: Term) => Promise<Answer<T>>,
     onAnswer: (host: string, answer: T) => void,
-    { isDone, grants = false, timeout }: {
+    { isDone, grants = false, polls = false, timeout }: {
       readonly isDone: Condition;
       readonly grants?: boolean;
+      /** `true` if the condition can change without an event. */
+      readonly polls?: boolean;
       readonly timeout?: number;
     },
   ): Promise<void> {
@@ -458,7 +461,8 @@ export class Quorum {
       return isDone(recheck);
     };
     try {
-      await this.#until(ask, () => this.members.some(isUnasked), timeout);
+      const needsPolls = (): boolean => polls || this.members.some(isUnasked);
+      await this.#until(ask, needsPolls, timeout);
     } catch (error) {
       isAbandoned = true;
       for (const host of unanswered) this.#countAbandoned(host, 1);

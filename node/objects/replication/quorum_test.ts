@@ -1,12 +1,13 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import type { Clock } from "@devts/routing";
 import { VirtualClock } from "@devts/routing/testing";
+import { RESTORE_WAIT } from "../../coordination/paxos/restore.ts";
 import { pass, passFor } from "../../tests/_support.ts";
 import { ChangeQueue } from "./change_queue.ts";
 import type { Answer, Replica, Term } from "../wire/replica.ts";
 import { LeaseClock } from "../../common/lease_clock.ts";
 import { renewLeases } from "./lease_renewal.ts";
-import { OutageError, Quorum } from "./quorum.ts";
+import { OutageError, Quorum, type RestoreWait } from "./quorum.ts";
 
 const START = Date.UTC(2026, 0, 1);
 const HOSTS = { copies: ["a#1", "b#1", "c#1"], next: null };
@@ -48,6 +49,7 @@ class AgreeingHost implements Replica {
 async function start(
   clock: VirtualClock,
   ownerClock: Clock = clock,
+  restore?: RestoreWait,
 ): Promise<{ readonly quorums: Quorum[]; readonly asked: number[][] }> {
   const quorums: Quorum[] = [];
   const asked: number[][] = [[], []];
@@ -63,6 +65,7 @@ async function start(
         replicaOf: () => host,
         changes: new ChangeQueue(ownerClock, () => host),
         renewAll: (now) => renewLeases({ replicaOf: () => host }, quorums, now),
+        restore,
       },
       partition,
       1,
@@ -212,3 +215,20 @@ for (const prompt of [1, 2, 3]) {
     assert(many <= 11 * few, `${few} checks for 20 reads, and ${many} for 200`);
   });
 }
+
+Deno.test("during a restore, a read goes on without a host that hangs once the restore stops waiting for it", async () => {
+  const clock = new VirtualClock();
+  const { quorums: [quorum] } = await start(clock, clock, {
+    isOver: false,
+    awaits: (_host, time) => time < RESTORE_WAIT,
+  });
+  assert(quorum);
+  const begun = clock.now();
+  let asked = 0;
+  const answers = quorum.gather<true>(() =>
+    asked++ === 0 ? new Promise(() => {}) : Promise.resolve({ ok: true })
+  );
+  assertEquals((await clock.settle(answers, 2 * RESTORE_WAIT)).size, 2);
+  const waited = clock.now() - begun;
+  assert(waited >= RESTORE_WAIT && waited < RESTORE_WAIT + 500, `${waited} ms`);
+});
