@@ -112,19 +112,26 @@ async function soak(
   const client = await shop.start(0, { rate: RATE });
   const progress = async (): Promise<Sample> =>
     propertiesOf(await client.ask("progress"));
-  const caughtUp = async (): Promise<void> => {
-    const goal = Number((await progress()).placed) + 2 * RATE;
+  const reach = async (
+    what: "shipped" | "booked",
+    goal: number,
+  ): Promise<void> => {
+    const command = what === "shipped" ? "progress" : "totals";
     try {
-      await eventually(async () => Number((await progress()).shipped) >= goal);
+      await eventually(async () =>
+        Number(propertiesOf(await client.ask(command))[what]) >= goal
+      );
     } catch (cause) {
       throw new Error(
-        `The shop has not shipped ${goal} orders in time: ${
+        `The shop has not ${what} ${goal} orders in time: ${
           JSON.stringify(await progress())
         }\n${shop.logs()}`,
         { cause },
       );
     }
   };
+  const caughtUp = async (): Promise<void> =>
+    await reach("shipped", Number((await progress()).placed) + 2 * RATE);
   await client.ask("load");
   for (const version of [{ hasDefaults: false }, released, {}]) {
     for (const port of shop.ports) {
@@ -155,10 +162,8 @@ async function soak(
 
   await client.ask("unload");
   const placed = Number((await progress()).placed);
-  await eventually(async () => (await progress()).shipped === placed);
-  await eventually(async () =>
-    Number(propertiesOf(await client.ask("totals")).booked) >= placed
-  );
+  await reach("shipped", placed);
+  await reach("booked", placed);
   assertEquals(await client.ask("totals"), { paid: placed, booked: placed });
   if (SECONDS > 0) show(`all ${placed} orders are paid and booked`);
   if (SECONDS >= MIN_SECONDS) assertEquals(growing(samples), []);
