@@ -122,10 +122,9 @@ async function soak(
         Number(propertiesOf(await client.ask(command))[what]) >= goal
       );
     } catch (cause) {
+      const counts = await progress().then(JSON.stringify, () => "no answer");
       throw new Error(
-        `The shop has not ${what} ${goal} orders in time: ${
-          JSON.stringify(await progress())
-        }\n${shop.logs()}`,
+        `The shop has not ${what} ${goal} orders: ${counts}\n${shop.logs()}`,
         { cause },
       );
     }
