@@ -27,10 +27,10 @@ jobs:
         with:
           node-version: 26
       # Whatever can fail comes before the first upload, and JSR comes last: it never takes a version back.
-      - run: npx --yes deno@2.9.6 task npm
-      - run: npx --yes deno@2.9.6 task publish:dry
+      - run: npx --yes deno@2.9.11 task npm
+      - run: npx --yes deno@2.9.11 task publish:dry
       - run: node tools/npm/prepare_release.mjs
         id: release
       - run: npm publish ./dist --access public --provenance
         if: steps.release.outputs.is_on_npm == 'false'
-      - run: npx --yes deno@2.9.6 task publish
+      - run: npx --yes deno@2.9.11 task publish

@@ -1,5 +1,5 @@
 # Save this as Dockerfile, beside server.ts.
-FROM denoland/deno:2.9.6
+FROM denoland/deno:2.9.11
 WORKDIR /app
 # If devts is in vendor/, uncomment the next line.
 # COPY vendor vendor

@@ -185,7 +185,7 @@ function dockerfile({ runtime, isVendored }: Project): string {
   const vendor = isVendored ? [`COPY ${VENDOR} ${VENDOR}`] : [];
   const { image, user, build, command } = {
     deno: {
-      image: "denoland/deno:2.9.6",
+      image: "denoland/deno:2.9.11",
       user: "deno",
       build: ["COPY . .", "RUN deno install --entrypoint main.ts"],
       command: ["deno", "task", "start"],
