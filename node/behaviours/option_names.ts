@@ -7,7 +7,6 @@ import { isMisspelling } from "../interest/misspelling.ts";
 import { CallSite, see } from "../common/call_sites.ts";
 import { quoted } from "../common/options.ts";
 import type { Logger } from "../types.ts";
-import { isDefined } from "./defined.ts";
 
 /** The names of all options of a function. Those of the type are complete. */
 export type OptionNames<T> = Readonly<Record<keyof T, unknown>>;
@@ -61,6 +60,26 @@ export function checkOptionNames(
   }
 }
 
+/** @throws {TypeError} If a call of a feature has an option that does not exist. */
+export function refuseUnknown(
+  options: unknown,
+  names: Readonly<Record<string, unknown>>,
+): void {
+  checkOptionNames("Cannot use these options", options ?? undefined, names);
+}
+
+/**
+ * Does the same for the options of a feature. One inside another feature may get the options of that
+ * one, too.
+ */
+export function checkFeatureOptions(
+  { name }: { readonly name: string },
+  options: object,
+  names: Readonly<Record<string, unknown>>,
+): void {
+  if (!name.includes("/")) refuseUnknown(options, names);
+}
+
 /** Names that each node or behaviour has already reported, by the options of the function. */
 const reported = new WeakMap<object, WeakMap<Logger, Set<string>>>();
 /** Maximum number of names that are reported for a function. */
@@ -69,8 +88,6 @@ const MAX_REPORTED = 100;
 /**
  * Logs a warning, with the line of the program that calls devts now, for each option that has no effect.
  * It logs a name once: the program may make the call in a loop.
- *
- * @throws {TypeError} In place of the warning, if the logger is that of a defined feature.
  */
 export function warnOfUnknown(
   logger: Logger,
@@ -78,18 +95,6 @@ export function warnOfUnknown(
   names: Readonly<Record<string, unknown>>,
 ): void {
   if (options === undefined || options === null) return;
-  if (isDefined(logger)) {
-    return checkOptionNames("Cannot use these options", options, names);
-  }
-  warnOfIgnored(logger, options, names);
-}
-
-/** Does the same, but never throws. It suits a released method that gains options, as callers may pass it other values. */
-export function warnOfIgnored(
-  logger: Logger,
-  options: NonNullable<unknown>,
-  names: Readonly<Record<string, unknown>>,
-): void {
   if (typeof options !== "object") {
     if (!isFirst(logger, names, typeof options)) return;
     const all = Object.keys(names).join(", ");
@@ -123,18 +128,6 @@ function isFirst(
 /** Returns false for objects of a class, which may have fields for other purposes. */
 function isLiteral(options: object): boolean {
   return Object.getPrototypeOf(options) === Object.prototype;
-}
-
-/**
- * Does the same for the options of a behaviour. One inside another behaviour may get the options of that
- * one, too.
- */
-export function warnOfOptions(
-  { name, logger }: { readonly name: string; readonly logger: Logger },
-  options: object,
-  names: Readonly<Record<string, unknown>>,
-): void {
-  if (!name.includes("/")) warnOfUnknown(logger, options, names);
 }
 
 function adviceOn(

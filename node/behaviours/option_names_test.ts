@@ -1,5 +1,5 @@
-import { assertEquals } from "@std/assert";
-import { warnOfOptions, warnOfUnknown } from "./option_names.ts";
+import { assertEquals, assertThrows } from "@std/assert";
+import { checkFeatureOptions, warnOfUnknown } from "./option_names.ts";
 
 const NAMES = { limit: true, window: true } as const;
 
@@ -32,10 +32,13 @@ Deno.test("programs may pass objects that also have other fields", () => {
   const { warnings, logger } = newLog();
   warnOfUnknown(logger, new Settings(), NAMES);
   warnOfUnknown(logger, Object.create(new Settings()), NAMES);
-  warnOfOptions({ name: "carts/sessions", logger }, { currency: 1 }, NAMES);
+  checkFeatureOptions({ name: "carts/sessions" }, { currency: 1 }, NAMES);
   assertEquals(warnings, []);
-  warnOfOptions({ name: "sessions", logger }, { currency: 1 }, NAMES);
-  assertEquals(warnings.length, 1);
+  assertThrows(
+    () => checkFeatureOptions({ name: "sessions" }, { currency: 1 }, NAMES),
+    TypeError,
+    "there is no option `currency`",
+  );
 });
 
 Deno.test("warnOfUnknown() says what to pass in place of text or a number", () => {

@@ -4,10 +4,10 @@ import { backupServiceOf } from "./backup_service.ts";
 import type { BackgroundWork } from "../behaviours/background_work.ts";
 import { internalsOf } from "../behaviours/scope_internals.ts";
 import {
+  checkFeatureOptions,
   type OptionNames,
   optionsError,
-  warnOfOptions,
-  warnOfUnknown,
+  refuseUnknown,
 } from "../behaviours/option_names.ts";
 import { readyInRollout } from "../behaviours/rollout.ts";
 import type { Behaviour, Scope } from "../behaviours/scope.ts";
@@ -178,7 +178,7 @@ function create(
   vacated: Promise<void> | undefined,
 ): NodeCoordination {
   const { ttl = DEFAULT_TTL } = options;
-  warnOfOptions(scope, options, OPTIONS);
+  checkFeatureOptions(scope, options, OPTIONS);
   const { registers, voters, storage, isSole } = decidersOf(scope, options);
   const given = options.voters ?? internalsOf(scope).node.voters;
   if (voters && given) checkVoters(voters);
@@ -390,18 +390,11 @@ class NodeCoordination implements Coordination {
     return this.#scope.forProgram((async () => await work())());
   }
 
-  #checkNames<T extends object>(
-    options: T | undefined,
-    names: OptionNames<T>,
-  ): void {
-    warnOfUnknown(this.#scope.logger, options, names);
-  }
-
   lock(name: string, options: LockOptions = {}): Promise<Lock> {
-    this.#checkNames(options, LOCK_OPTIONS);
-    return this.#scope.needsAwait(
-      this.#call(() => this.#locks.acquire(PREFIX.lock + name, options.signal)),
-    );
+    return this.#scope.needsAwait(this.#call(() => {
+      refuseUnknown(options, LOCK_OPTIONS);
+      return this.#locks.acquire(PREFIX.lock + name, options.signal);
+    }));
   }
 
   tryLock(name: string): Promise<Lock | null> {
@@ -415,8 +408,10 @@ class NodeCoordination implements Coordination {
     work: (lease: Lease) => unknown,
     options: LockOptions = {},
   ): Promise<void> {
-    this.#checkNames(options, LOCK_OPTIONS);
-    return this.#call(() => this.#lead(name, work, options));
+    return this.#call(() => {
+      refuseUnknown(options, LOCK_OPTIONS);
+      return this.#lead(name, work, options);
+    });
   }
 
   async #lead(
@@ -462,8 +457,10 @@ class NodeCoordination implements Coordination {
     work: (lease: Lease) => unknown,
     options: OnceOptions = {},
   ): Promise<boolean> {
-    this.#checkNames(options, ONCE_OPTIONS);
-    return this.#call(() => this.#jobs.once(name, work, options));
+    return this.#call(() => {
+      refuseUnknown(options, ONCE_OPTIONS);
+      return this.#jobs.once(name, work, options);
+    });
   }
 
   get<T>(key: string): Promise<VersionedValue<T>> {
@@ -474,16 +471,16 @@ class NodeCoordination implements Coordination {
   }
 
   set(key: string, value: unknown, options?: SetOptions): Promise<number> {
-    this.#checkNames(options, SET_OPTIONS);
     return this.#call(() => {
+      refuseUnknown(options, SET_OPTIONS);
       this.#assertOpen();
       return this.#values.set(key, value, options);
     });
   }
 
   delete(key: string, options?: SetOptions): Promise<void> {
-    this.#checkNames(options, SET_OPTIONS);
     return this.#call(async () => {
+      refuseUnknown(options, SET_OPTIONS);
       this.#assertOpen();
       await this.#values.set(key, undefined, options);
     });
@@ -497,8 +494,8 @@ class NodeCoordination implements Coordination {
   }
 
   add(key: string, by: number, options?: AddOptions): Promise<number | null> {
-    this.#checkNames(options, ADD_OPTIONS);
     return this.#call(() => {
+      refuseUnknown(options, ADD_OPTIONS);
       this.#assertOpen();
       return this.#values.add(key, by, options);
     });

@@ -1,7 +1,7 @@
 import {
+  checkFeatureOptions,
   type OptionNames,
-  warnOfOptions,
-  warnOfUnknown,
+  refuseUnknown,
 } from "../behaviours/option_names.ts";
 import type { Scope } from "../behaviours/scope.ts";
 import { atCall } from "../errors.ts";
@@ -15,17 +15,12 @@ import type {
   SyncOptions,
 } from "./types.ts";
 
-/** Number of calls whose options are all checked. After that, one in `SAMPLED` is, as loops have to be fast. */
-const CHECKED = 1_000;
-const SAMPLED = 16;
 const SYNC_OPTIONS: OptionNames<SyncOptions> = { timeout: true };
 
 /** The base class of all kinds of replicated state. */
 export class Replicated implements ReplicatedState {
   readonly #replication: Replication;
-  readonly #scope: Pick<Scope, "close" | "logger">;
-  /** Number of calls with options. */
-  #calls = 0;
+  readonly #scope: Pick<Scope, "close">;
 
   /**
    * @param kind Nodes with another kind under the same name share nothing with this one.
@@ -41,7 +36,7 @@ export class Replicated implements ReplicatedState {
     isVerified?: boolean,
     names: OptionNames<StateOptions> = STATE_OPTIONS,
   ) {
-    warnOfOptions(scope, options, names);
+    checkFeatureOptions(scope, options, names);
     this.#replication = new Replication(scope, options, kind, call, isVerified);
     this.#scope = scope;
   }
@@ -51,14 +46,12 @@ export class Replicated implements ReplicatedState {
     return this.#replication;
   }
 
-  /** Logs a warning for options of a call that have no effect. */
+  /** @throws {TypeError} If an option of a call does not exist. */
   protected checkNames<T extends object>(
     options: T | undefined,
     names: OptionNames<T>,
   ): void {
-    if (options === undefined) return;
-    if (++this.#calls > CHECKED && this.#calls % SAMPLED !== 0) return;
-    warnOfUnknown(this.#scope.logger, options, names);
+    refuseUnknown(options, names);
   }
 
   get ready(): Promise<void> {

@@ -5,7 +5,7 @@ import {
   parsed,
   quoted,
   reasonOf,
-  warnOfUnknown,
+  refuseUnknown,
   warnOnce,
 } from "@devts/node/internal";
 import { checkChoice, checkText } from "../../work/attempts/checks.ts";
@@ -129,7 +129,7 @@ export class Inputs {
     since = this.#scope.wallClock(),
   ): Schedule {
     const what = `Cannot schedule ${quoted(name)} in "${this.#scope.name}": `;
-    warnOfUnknown(this.#scope.logger, options, SCHEDULE_OPTIONS);
+    refuseUnknown(options, SCHEDULE_OPTIONS);
     const { missed = "once", overlap = "allow" } = options;
     // An empty variable must not mean the time zone of the machine.
     const timeZone = options.timeZone || "UTC";

@@ -5,7 +5,7 @@ import {
   type Properties,
   propertiesOf,
   quoted,
-  warnOfIgnored,
+  warnOfUnknown,
 } from "@devts/node/internal";
 import { transactionOf } from "../../postgres/transactions.ts";
 
@@ -49,7 +49,7 @@ export function looseOptions(
 ): Properties {
   const options = propertiesOf(given);
   // A boolean was meant as an option. A number is the index from `map`.
-  warnOfIgnored(logger, typeof given === "boolean" ? given : options, names);
+  warnOfUnknown(logger, typeof given === "boolean" ? given : options, names);
   return options;
 }
 

@@ -75,8 +75,8 @@ interface Situation {
   readonly failure: string | null;
   /** The cause, if it is an old node, or if the database is the cause or shows it. */
   readonly known: string | null;
-  /** `true` if the class is that of a definition. */
-  readonly isDefined: boolean;
+  /** `true` if the class belongs to devts, so that the application cannot pass options to its calls. */
+  readonly isOwnClass: boolean;
   readonly hasTable: boolean;
   /** `true` if the keys are in a database, and no server that stores them is a member. */
   readonly lacksServer: boolean;
@@ -123,7 +123,7 @@ export function timedOut(
   const why = situation.known ??
     (situation.hasTable ? whyNoAnswer(call, situation) : whyNoTable(situation));
   const cause = situation.damage ?? "";
-  const advice = situation.isDefined ? retryAdvice(call) : "";
+  const advice = situation.isOwnClass ? "" : retryAdvice(call);
   const suspicion = suspicionOf({ title, method }, call.losses);
   return new TimeoutError(
     `Call of ${method}() of ${title} got no answer in time: ${why}${cause}${advice}${

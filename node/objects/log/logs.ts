@@ -1,7 +1,7 @@
 /** The logs of a class, as one node reads them. */
 import {
   type OptionNames,
-  warnOfUnknown,
+  refuseUnknown,
 } from "../../behaviours/option_names.ts";
 import type { Scope } from "../../behaviours/scope.ts";
 import { quoted } from "../../common/options.ts";
@@ -55,7 +55,7 @@ export class Logs {
     const { clock, codec, logger, signal } = scope;
     const cannot = `Cannot read the log of ${title} "${nameOf(key)}": `;
     const rules = rulesOf(cannot, options);
-    warnOfUnknown(logger, options, READ_OPTIONS);
+    refuseUnknown(options, READ_OPTIONS);
     return new LogReader({
       cannot,
       codec,

@@ -1,6 +1,5 @@
 /** Reports what only the owner of an object can see to the log, the counters and the error tracker. It decides nothing. */
 import type { Clock } from "@devts/routing";
-import { isDefined } from "../../behaviours/defined.ts";
 import type { Scope } from "../../behaviours/scope.ts";
 import { internalsOf } from "../../behaviours/scope_internals.ts";
 import { CallSite, see, thrownAt } from "../../common/call_sites.ts";
@@ -40,13 +39,10 @@ export function warnOfChanges(
   thrown?: Thrown,
 ): void {
   if (handlerLine !== undefined) {
-    const [caller, remedy] = isDefined(scope.logger)
-      ? ["a handler or a method", "publish(), step.call() or an idempotencyKey"]
-      : ["a handler", "the `publish` that the handler gets, or step.call()"];
     warnOnce(
       scope,
       `handler ${method}`,
-      `${caller} changes an object with a plain call of ${method}() of ${Class.name}, so a retry or a crash runs that method again; unless it is idempotent, use ${remedy}${
+      `a handler or a method changes an object with a plain call of ${method}() of ${Class.name}, so a retry or a crash runs that method again; unless it is idempotent, use publish(), step.call() or an idempotencyKey${
         see(handlerLine || null)
       }`,
     );

@@ -1,7 +1,4 @@
-/**
- * Marks the objects, queues, topics and workflows of the application. They throw for unknown options. If `mount` has added
- * them, their errors arrive as the classes that the application has declared.
- */
+/** Lets the errors of a feature that `mount` has added arrive as the classes that the application has declared. */
 import {
   classNameOf,
   isKnownName,
@@ -25,22 +22,14 @@ interface Declared {
 }
 
 /** Each feature has a logger of its own, and many of its parts get nothing else of its scope. */
-const features = new WeakMap<Logger, Declared | null>();
+const features = new WeakMap<Logger, Declared>();
 
-/** Marks the feature of a scope. The features inside it stay unmarked. */
-export function markDefined(
-  { logger }: Feature,
-  declared?: Declared,
-): void {
-  features.set(logger, declared ?? features.get(logger) ?? null);
+/** Declares the error classes of a feature. The features inside it get none. */
+export function declareErrors({ logger }: Feature, declared: Declared): void {
+  features.set(logger, declared);
 }
 
-/** Returns true if a logger is that of a marked feature. */
-export function isDefined(logger: Logger): boolean {
-  return features.has(logger);
-}
-
-/** Gives the copy of an error and its causes their declared classes, if a feature is marked. Other errors stay as they are. */
+/** Gives the copy of an error and its causes their declared classes. Other errors stay as they are. */
 export function withClass<E>(feature: Feature, error: E): E {
   const declared = features.get(feature.logger);
   if (!declared || !(error instanceof Error)) return error;
