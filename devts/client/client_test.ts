@@ -64,11 +64,10 @@ Deno.test("a client retries neither refusals nor past its time limit", async () 
     clientOf(app).rooms("a").fail(true)
   );
   const { status, message } = propertiesOf(refused);
-  assertEquals([status, message, app.handler.counters.requests], [
-    409,
-    "Taken",
-    1,
-  ]);
+  assertEquals(
+    [status, message, app.handler.counters.requests],
+    [409, "Taken", 1],
+  );
   const down = clientOf(app, (answer) => answer.then(() => Promise.reject()), {
     timeout: 50,
   });
@@ -159,7 +158,7 @@ Deno.test("values arrive as the types say", async () => {
     Error,
     "undefined is not data",
   );
-  // As in 0.4.0.
+  // Without `exact`, the data is sent as JSON.
   await api.any.emit({ row: ["Ada", undefined] });
   await until(() => JSON.stringify(app.received.at(-1)).includes("Ada"));
   assertEquals(app.received.at(-1), { row: ["Ada", null] });

@@ -261,7 +261,8 @@ Deno.test("users of each form have an id of their own", () => {
     users.map((user) => callerOf(definition, user).id),
     ["ada", "0", "7", "eve", '{"name":"bob"}'],
   );
-  assertEquals(callerOf(definition, {}).id, "{}");
+  const open = definitionOf({ authorize() {}, allowAnonymous: true });
+  assertEquals(callerOf(open, {}).id, "{}");
   class Plain {
     constructor(readonly name: string) {}
     greet(): void {}
@@ -277,19 +278,6 @@ Deno.test("users of each form have an id of their own", () => {
   );
   assertEquals(callerOf(definition, new Plain("bob")).id, '{"name":"bob"}');
   assertEquals(callerOf(definition, { id: new URL("a:b") }).id, '"a:b"');
-});
-
-Deno.test("an empty user is served, and reported once", async () => {
-  const errors: unknown[] = [];
-  const api = gateway({
-    authorize: () => ({}),
-    onError: (error) => void errors.push(error),
-  });
-  for (const _ of [1, 2]) {
-    assertEquals((await api(new Request("http://a/openapi.json"))).status, 200);
-  }
-  assertEquals(errors.length, 1);
-  assertMatch(String(errors[0]), /anonymous user/);
 });
 
 Deno.test("users that cannot be told apart are refused, with the remedy", async () => {
@@ -319,9 +307,15 @@ Deno.test("users that cannot be told apart are refused, with the remedy", async 
   const cyclic: Record<string, unknown> = { role: "customer" };
   cyclic.self = cyclic;
   const users = [
-    ...[[], { email: undefined }, { id() {} }, { id: "" }, { id: NaN }, {
-      id: {},
-    }, cyclic],
+    ...[
+      [],
+      { email: undefined },
+      { id() {} },
+      { id: "" },
+      { id: NaN },
+      { id: {} },
+      cyclic,
+    ],
     ...[new Private(), new Getter(), new Map([["id", 1]]), {
       role: "customer",
       profile: new Private(),
@@ -351,8 +345,8 @@ Deno.test("users that cannot be told apart are refused, with the remedy", async 
     );
     assertEquals(errors.length, 1);
   }
-  const definition = definitionOf({ authorize() {}, userId: String });
-  assertThrows(() => callerOf(definition, {}), TypeError, "`userId` must");
+  const definition = definitionOf({ authorize() {}, userId: () => "" });
+  assertThrows(() => callerOf(definition, "ada"), TypeError, "`userId` must");
 });
 
 Deno.test("only a failure that a retry can mend has status 503", async () => {

@@ -130,7 +130,7 @@ export async function inputFor(
   return (await standard.validate(given)).issues ? asJson(given) : given;
 }
 
-/** Returns a value as a client of 0.4.0 sends it, except that a bigint becomes a string. */
+/** Returns the JSON form of a value, in which a bigint is a string. */
 export function asJson(value: unknown): unknown {
   const text = JSON.stringify(
     value ?? null,

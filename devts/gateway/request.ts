@@ -82,7 +82,7 @@ export class UserRequest {
   onceFor(...content: readonly unknown[]): string | null {
     const key = idempotencyKeyOf(this.incoming.header("idempotency-key"));
     if (key === null) return null;
-    // A retry without tags, through a gateway of 0.4.0, must get the same name.
+    // Only a body with tags can have a bigint, which `JSON.stringify` refuses.
     return digestOf(
       this.caller,
       key,

@@ -79,8 +79,7 @@ export function route(
 async function emit(request: UserRequest, name: string): Promise<Answer> {
   const route = listed(request.shared.definition.events.get(name));
   request.expect("POST");
-  // With tags, the key only makes a gateway of 0.4.0 refuse a body that it would misread.
-  if (!request.isTyped && request.incoming.header("idempotency-key") !== null) {
+  if (request.incoming.header("idempotency-key") !== null) {
     throw new Refusal(
       400,
       "Events are not stored, so they take no Idempotency-Key: publish to a topic, add a job, or call an object",

@@ -4,19 +4,17 @@ import { AFTER, LOG, TOPIC } from "../client/names.ts";
 import { type Caller, digestOf } from "./access.ts";
 import { parseBody } from "./body.ts";
 import { cursorOf } from "./watches/cursors.ts";
-import { type Problem, Refusal, SetupError } from "./errors.ts";
+import { type Problem, Refusal } from "./errors.ts";
 import { FEED_HEADERS } from "./watches/event_feed.ts";
 import {
   eventSourceEnd,
   eventSourceFormat,
-  indexedFormat,
   plainFormat,
-  retriable,
   topicEnd,
   topicFormat,
   typedFormat,
 } from "./watches/formats.ts";
-import { type Answer, type Incoming, json, shuttingDown } from "./http.ts";
+import { type Answer, type Incoming, shuttingDown } from "./http.ts";
 import type { Target } from "./input.ts";
 import type { Shared } from "./shared.ts";
 import {
@@ -32,7 +30,7 @@ export const MODES: readonly Mode[] = ["stream", "poll", "check"];
 export const MAX_CLIENT = 64;
 /** Time for which the answer to a GET waits for the state, so that a refusal can be its status, in ms. */
 const FIRST_STATE = 1_000;
-/** Time for which a request of a client of 0.4.0 waits for the end of the one that it replaces, in ms. */
+/** Time for which a request without `client` waits for the end of the one that it replaces, in ms. */
 const OVERLAP = 1_000;
 /** Room in the body for each cursor, in bytes, and for all. */
 const CURSOR = 256;
@@ -194,7 +192,7 @@ export async function watchAll(
     incoming,
     caller,
     client === null
-      ? { format: indexedFormat(), mode, reader: digestOf(caller, all) }
+      ? { format: plainFormat(true), mode, reader: digestOf(caller, all) }
       : {
         format: typedFormat({
           user: tabs,
@@ -214,24 +212,14 @@ export async function watchAll(
 }
 
 /**
- * Returns the answer that keeps a watch alive through a problem: an `EventSource` gives up at any status but 200,
- * and the client of 0.4.0 at 500. Returns `null` for other clients, and if an `EventSource` should give up. Its
- * renewal learns the cause of that first.
+ * Returns the answer that keeps an `EventSource` alive through a problem, as it gives up at any status but 200.
+ * Returns `null` for other clients, and if an `EventSource` should give up. Its renewal learns the cause of that first.
  */
 export function failedWatchAnswer(
   incoming: Incoming,
   { segments: [kind, , , method] }: Target,
   problem: Problem,
-  cause: unknown,
 ): Answer | null {
-  if (
-    incoming.method === "POST" && problem.status === 500 &&
-    !(cause instanceof SetupError) &&
-    !/[?&]client=/.test(incoming.target)
-  ) {
-    const error = retriable(problem);
-    return json({ error }, error.status);
-  }
   if (incoming.method !== "GET" || !isEventSource(incoming)) return null;
   const isReader = kind === "topics" || method === "log";
   const isFinal = problem.status < 500 && problem.status !== 408 &&
@@ -265,7 +253,7 @@ function checkAge(
   );
 }
 
-/** The client of 0.4.0 has no id. The end of its last request may arrive a little after its next one. */
+/** A request without `client` cannot name the one that it replaces, whose end may arrive a little later. */
 async function roomFor(
   { quotas }: Shared,
   caller: Caller,

@@ -1,6 +1,6 @@
 /**
  * The routes that read or change features. Those that begin with `ui.` serve only the dashboard of the same release, and
- * all need a credential. The others are released, and stay as they are.
+ * all need a credential. The others are documented.
  */
 import type { ActionName } from "../admin/actions.ts";
 import { refuseFilters } from "../work/bulk.ts";

@@ -17,7 +17,7 @@ const MAX_HOST = 64;
 const MAX_AGE = 86_400_000;
 const ROLES = ["web", "worker", "server"] as const;
 
-/** The host and role that a node reports. Nodes of 0.4.0 report none. */
+/** The host and role that a node reports. */
 export interface Profile {
   /** `""` if it is unknown. */
   readonly host: string;

@@ -114,8 +114,7 @@ export interface NodeView {
     /** The largest objects in memory, with their length in bytes. */
     readonly largest: readonly (readonly [key: string, size: number])[];
   }[];
-  /** Nodes of 0.6.0 send none. */
-  readonly totals?: readonly Totals[];
+  readonly totals: readonly Totals[];
   readonly warnings: readonly {
     readonly level: string;
     readonly message: string;

@@ -45,7 +45,7 @@ function indexed(
   return [`event: ${name}\ndata: [${index},`, data, `${rest}]\n\n`];
 }
 
-/** Returns the form without cursors: for one watch, or with indexes for several, as the client of 0.4.0 reads it. */
+/** Returns the form without cursors: for one watch, or with indexes for several. */
 export function plainFormat(isIndexed: boolean): Format {
   const write = (name: string, index: number, data: string): Pieces =>
     isIndexed ? indexed(name, index, data) : shared(name, data);
@@ -59,20 +59,6 @@ export function plainFormat(isIndexed: boolean): Format {
     end: (index, problem) =>
       write("end", index, JSON.stringify(problem)).join(""),
   };
-}
-
-/** Returns the form for the client of 0.4.0. */
-export function indexedFormat(): Format {
-  const format = plainFormat(true);
-  return {
-    ...format,
-    end: (index, problem) => format.end(index, retriable(problem)),
-  };
-}
-
-/** Returns a problem in a form at which the client of 0.4.0 does not give up, unless it is a refusal. */
-export function retriable(problem: Problem): Problem {
-  return problem.status === 500 ? { ...problem, status: 503 } : problem;
 }
 
 /** Returns the form for an `EventSource`, which sends the last `id` back. */

@@ -1,5 +1,5 @@
 /**
- * Lets a reader without cursors, such as the client of 0.4.0, miss no event between two requests. Its answer ends
+ * Lets a reader without cursors, as with `POST /watch` over plain HTTP, miss no event between two requests. Its answer ends
  * at a state, with which its next one begins, followed by the events since.
  *
  * Such a reader has no id either, so another one of the same user may take its place. That is harmless: any state

@@ -176,8 +176,6 @@ export class WatchStream implements OpenStream {
         ),
       );
     } catch (error) {
-      // The client of 0.4.0 would give up at a token that has only expired. Its next request decides.
-      if (incoming.method === "POST") return this.close();
       for (const watch of this.#watches) this.#end(watch, error);
     }
   }

@@ -58,10 +58,13 @@ for (const mode of ["stream", "poll"]) {
       return requests > 8;
     });
     await until(() => heard.events.length >= lines.length);
-    assertEquals([heard.states, heard.events, heard.statuses], [[[]], lines, [
-      "connecting",
-      "open",
-    ]]);
+    assertEquals(
+      [heard.states, heard.events, heard.statuses],
+      [[[]], lines, [
+        "connecting",
+        "open",
+      ]],
+    );
     stop();
   });
 }
@@ -184,7 +187,7 @@ Deno.test("an EventSource outlasts a failure, and learns why it is refused", asy
   assertEquals((await app.send(EVENTS, undefined, SOURCE)).status, 401);
 });
 
-Deno.test("a throw in authorize or in a rule has a status at which the client of 0.4.0 retries", async () => {
+Deno.test("a throw in authorize or in a rule has the status 500", async () => {
   await using app = await startApp();
   const fail = (): never => {
     throw new Error("The database is down");
@@ -200,10 +203,10 @@ Deno.test("a throw in authorize or in a rule has a status at which the client of
         body: '[["rooms","a"]]',
       }),
     );
-  assertEquals((await answer(fail)).status, 503);
+  assertEquals((await answer(fail)).status, 500);
   assertMatch(
     await (await answer(() => "ada")).text(),
-    /event: end\n.*"status":503/,
+    /event: end\n.*"status":500/,
   );
 });
 
@@ -214,10 +217,10 @@ Deno.test("renewals use up neither a user's requests nor the rate limit", async 
   };
   await using app = await startApp({ limits: { requests: 1 }, rateLimit });
   for (let i = 0; i < 3; i++) await read(app, "event: start");
-  assertEquals([(await app.send("/objects/rooms/a/now", [])).status, taken], [
-    200,
-    1,
-  ]);
+  assertEquals(
+    [(await app.send("/objects/rooms/a/now", [])).status, taken],
+    [200, 1],
+  );
 });
 
 Deno.test("a refusal by onWatch reaches the client, and watches end with their node", async () => {
@@ -233,17 +236,20 @@ Deno.test("a refusal by onWatch reaches the client, and watches end with their n
   );
   await app.node.drain();
   assertMatch(await open.text(), /event: end\n.*unavailable/);
-  assertEquals([
-    (await waiting).status,
-    (await app.send("/watch", [["rooms", "a"]])).status,
-  ], [503, 503]);
+  assertEquals(
+    [
+      (await waiting).status,
+      (await app.send("/watch", [["rooms", "a"]])).status,
+    ],
+    [503, 503],
+  );
   assertEquals(
     [(await app.send(EVENTS)).status, app.handler.counters.watches],
     [503, 0],
   );
 });
 
-Deno.test("a request of the client of 0.4.0 waits for the one that it replaces", async () => {
+Deno.test("a request without an id waits for the one that it replaces", async () => {
   await using app = await startApp({
     limits: { ...LONG.limits, watchesPerUser: 1 },
   });

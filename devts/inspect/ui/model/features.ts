@@ -40,7 +40,7 @@ export function featuresOf(cluster: ClusterView, rates: Rates): FeatureLine[] {
     view?.objects.map((one) => ({ ...one, id })) ?? []
   );
   const totals = nodes.flatMap(({ id, view }) =>
-    view?.totals?.map((one) => ({ ...one, id, at: view.uptime })) ?? []
+    view?.totals.map((one) => ({ ...one, id, at: view.uptime })) ?? []
   );
   const of = <T extends { name: string }>(all: T[], name: string): T[] =>
     all.filter((one) => one.name === name);

@@ -75,9 +75,10 @@ Deno.test("nodes that have lost each other with the database are among its conse
 Deno.test("objects have no owner only if all nodes say so", async () => {
   const objects = [objectsOf("rooms", { owned: 0, waiting: 2 })];
   const nodes = [node("ada", { objects })];
-  assertEquals(await shown({ links: [], nodes }), [[], [
-    "rooms has no owner, and 2 waiting calls",
-  ]]);
+  assertEquals(await shown({ links: [], nodes }), [
+    [],
+    ["rooms has no owner, and 2 waiting calls"],
+  ]);
   nodes.push({ ...BOB, member: "alive" });
   assertEquals(await shown({ links: [], nodes }), [[], ["No problems."]]);
 });
@@ -94,14 +95,16 @@ Deno.test("a web tier without workers is one problem, also if they have crashed"
     nodes: [node("ada", { lost }), BOB],
     known: [web, known("bob", { role: "worker", goneFor: 7_000 })],
   };
-  assertEquals(await shown(view), [[
-    "No worker is running The last one, bob, failed 7 s ago. Web nodes own no keys, so calls, jobs, messages and runs wait. Start a server without callOnly. 5 consequences",
-  ], []]);
-  // A node of 0.4.0 may be a worker.
+  assertEquals(await shown(view), [
+    ["No worker is running The last one, bob, failed 7 s ago. Web nodes own no keys, so calls, jobs, messages and runs wait. Start a server without callOnly. 5 consequences"],
+    [],
+  ]);
+  // A node whose role is not known yet may be a worker.
   const nodes = [node("ada", {}), node("old", {})];
-  assertEquals(await shown({ links: [], nodes, known: [web] }), [[], [
-    "No problems.",
-  ]]);
+  assertEquals(await shown({ links: [], nodes, known: [web] }), [
+    [],
+    ["No problems."],
+  ]);
 });
 
 Deno.test("a server that has failed is one problem, but does not explain what goes wrong much later", async () => {
@@ -118,17 +121,22 @@ Deno.test("a server that has failed is one problem, but does not explain what go
     ],
     known: [known("bob", { goneFor })],
   });
-  assertEquals(await shown(after(3_000)), [[
-    "bob failed 3 s ago refused. Calls wait. 2 consequences",
-  ], []]);
-  assertEquals(await shown(after(600_000)), [[], [
-    "rooms , 3 of 8 partitions: no owner answers ada , so calls wait",
-    "bob failed 10 min ago : refused.",
-  ]]);
+  assertEquals(await shown(after(3_000)), [
+    ["bob failed 3 s ago refused. Calls wait. 2 consequences"],
+    [],
+  ]);
+  assertEquals(await shown(after(600_000)), [
+    [],
+    [
+      "rooms , 3 of 8 partitions: no owner answers ada , so calls wait",
+      "bob failed 10 min ago : refused.",
+    ],
+  ]);
   // It does while the cluster lacks its vote.
-  assertEquals(await shown(after(600_000, 1)), [[
-    "bob failed 10 min ago refused. Calls wait. 3 consequences",
-  ], []]);
+  assertEquals(await shown(after(600_000, 1)), [
+    ["bob failed 10 min ago refused. Calls wait. 3 consequences"],
+    [],
+  ]);
 });
 
 Deno.test("a server that has been replaced is no problem, and neither are the packets that were on their way to it", async () => {
@@ -151,9 +159,10 @@ Deno.test("a server that has been replaced is no problem, and neither are the pa
   for (const [address, uptime] of [["h:1", 60_000], ["h:2", 3_000]] as const) {
     const page = new Page();
     for (const count of [0, 3]) await page.show(after(address, uptime, count));
-    assertEquals([page.list("outages"), page.list("problems")], [[], [
-      "No problems.",
-    ]]);
+    assertEquals(
+      [page.list("outages"), page.list("problems")],
+      [[], ["No problems."]],
+    );
   }
   // Bob had replaced Dan.
   const twice = after("h:2", 3_000);
@@ -183,9 +192,12 @@ Deno.test("a server that has been replaced is no problem, and neither are the pa
 
 Deno.test("lost events show also after a replacement, unless only devts uses events", async () => {
   for (
-    const [facts, text] of [[{}, "ada in the last minute: 3 events dropped"], [{
-      hasOnlyBuiltIn: true,
-    }, "No problems."]] as const
+    const [facts, text] of [
+      [{}, "ada in the last minute: 3 events dropped"],
+      [{
+        hasOnlyBuiltIn: true,
+      }, "No problems."],
+    ] as const
   ) {
     const page = new Page();
     for (const dropped of [0, 3]) {
