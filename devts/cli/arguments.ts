@@ -59,8 +59,6 @@ export interface Arguments {
   readonly isHelp: boolean;
   /** Returns true if an option without a value is given. */
   flag(name: string): boolean;
-  /** Returns `true` if a flag is given as `--name=false`. */
-  isOff(name: string): boolean;
   /**
    * Returns the text of an option; `undefined` if it is not given. The last one counts if it is
    * repeated, unless it is a list.
@@ -146,7 +144,6 @@ export function readArguments(given: readonly string[]): Arguments {
     isJson: flag("json"),
     isHelp: flag("help") || h === true,
     flag,
-    isOff: (name) => given.includes(`--${name}=false`),
     text,
     number(name, usual, max = Number.MAX_SAFE_INTEGER) {
       const value = Number(text(name) ?? usual);

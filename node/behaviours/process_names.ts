@@ -27,7 +27,7 @@ export function processOf(name: string): string {
   return end < 0 ? name : name.slice(0, end);
 }
 
-/** Returns false for a name of 0.5.0, where each feature made up its own. No storage knows those. */
+/** Returns false for a name in a row that 0.5.0 has stored, when each feature made up its own. No storage knows those. */
 export function isRecorded(process: string): boolean {
   return process.includes(":");
 }

@@ -1,7 +1,7 @@
 /**
  * The record of a job is a number, with which nodes compare `due`: runs up to it are done. For
  * small runs, its fraction is the time at which a node last asked for the job. The fraction is
- * below 0.000001, so released nodes, which store `due` itself, come to the same results.
+ * below 0.000001, so a record that is only `due` compares the same way.
  */
 
 /** Record of a job that has begun, and of which no run is done. It is below each `due`. */
@@ -35,7 +35,7 @@ export function renewed(record: number, now: number): number {
 
 /**
  * Returns the time at which a node last asked for a job, or at which it was due. Returns 0 for a
- * record of a released node, and `null` if the record has no time.
+ * small run without a fraction, and `null` if the record has no time.
  */
 export function timeOf(record: number): number | null {
   if (isTime(record)) return record;

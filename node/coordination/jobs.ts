@@ -241,7 +241,7 @@ export class Jobs {
 
   /**
    * Returns true if a record says that a run or a later one is done. One that is far in the future is
-   * of a released node whose clock was wrong.
+   * from a clock that was wrong.
    */
   #says(record: number | undefined, run: number): record is number {
     if (record === undefined || record === BEGUN || record < run) return false;

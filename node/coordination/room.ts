@@ -1,6 +1,5 @@
 /**
  * Makes room in full registers. So what nobody needs never stands in the way of a lock or a value.
- * Nodes do this, not the proposer, since that may be a released node.
  */
 import type { Clock } from "@devts/routing";
 import { CoordinationError } from "./errors.ts";

@@ -332,7 +332,7 @@ export class LossDetector implements Service {
 
   /**
    * Handles packets that were lost on their way. They may have several events, or none, so their
-   * sender is asked. Only if it never answers, as released nodes, the packets are counted.
+   * sender is asked. Only if it never answers, the packets are counted.
    */
   lostPackets(from: NodeId, count: number): void {
     if (this.#closed) return;

@@ -118,8 +118,7 @@ function covers(names: readonly string[], handled: string): boolean {
 }
 
 /**
- * Explains a refusal if a right covers a name up to its next dot, which earlier versions took
- * for all names that begin so.
+ * Explains a refusal if a right covers a name up to its next dot, but not all names that begin so.
  *
  * @returns Text to add to a message, or "".
  */

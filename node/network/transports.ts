@@ -12,7 +12,7 @@ export interface Relay {
   /** The address to listen on. */
   readonly address: Address;
   /**
-   * Resolves to the address of a node on the relay, or to `null` if it has none, as in version 0.4.0. With this
+   * Resolves to the address of a node on the relay, or to `null` if it has none. With this
    * method, the node prefers the relay, and announces its own address. Without it, the node only accepts connections,
    * and dials those who announce one.
    */

@@ -13,10 +13,10 @@ export function sample<T>(
   write: (value: T) => Uint8Array,
   read: (bytes: Uint8Array) => unknown,
 ): void {
-  const released = Uint8Array.fromHex(hex);
+  const expected = Uint8Array.fromHex(hex);
 
-  Deno.test(`${name}: reads and writes the bytes of version 0.2.0`, () => {
-    assertEquals(read(released), value);
+  Deno.test(`${name}: reads and writes its bytes`, () => {
+    assertEquals(read(expected), value);
     assertEquals(write(value).toHex(), hex);
   });
 
@@ -24,13 +24,13 @@ export function sample<T>(
     `${name}: malformed bytes cause a SyntaxError at worst`,
     1,
     async (seed) => {
-      const change = fc.tuple(fc.nat(released.length - 1), fc.nat(255));
+      const change = fc.tuple(fc.nat(expected.length - 1), fc.nat(255));
       await fc.assert(
         fc.property(
           fc.array(change, { maxLength: 4 }),
-          fc.option(fc.nat(released.length)),
+          fc.option(fc.nat(expected.length)),
           (changes, cut) => {
-            const bytes = released.slice();
+            const bytes = expected.slice();
             for (const [at, byte] of changes) bytes[at] = byte;
             try {
               read(cut === null ? bytes : bytes.slice(0, cut));

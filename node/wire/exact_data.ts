@@ -3,7 +3,7 @@
  *
  * - `undefined` in an array, a map or a set becomes the mark `{ "devts:mark": null }`.
  * - A value that has a `Buffer` begins with a longer header than it needs, and so does each `Buffer` in it: MessagePack
- *   has one of 32 bits for each array, map and byte string. 0.5.0 reads such a value like any other. From 65,536 items
+ *   has one of 32 bits for each array, map and byte string. Any decoder reads such a value. From 65,536 items
  *   on, that header is needed anyway. If the value itself or a plain `Uint8Array` in it is that long, its buffers
  *   arrive as plain bytes, and the log says so.
  */
@@ -98,7 +98,7 @@ export function needsLongHeader(codec: Codec, value: unknown): boolean {
   );
 }
 
-/** Returns a value with each decoded `Buffer` as the `Uint8Array` that 0.5.0 has decoded. The JSON of the two differs. */
+/** Returns a value with each decoded `Buffer` as a plain `Uint8Array`. The JSON of the two differs. */
 export function withoutBuffers(value: unknown): unknown {
   const plain = (part: unknown): unknown =>
     isRestoredBuffer(part) ? asBytes(part) : mapParts(part, plain);

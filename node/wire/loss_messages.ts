@@ -8,7 +8,7 @@
  * ```
  *
  * `to you` and `incarnation` are 0 in a message for all nodes. Numbers are big-endian. The kind is that of interest,
- * which guests may exchange, and of which released nodes ignore unknown types.
+ * which guests may exchange.
  */
 import { Reader, Writer } from "./bytes.ts";
 import { PAYLOAD_INTEREST } from "./payload_kinds.ts";

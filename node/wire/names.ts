@@ -4,8 +4,7 @@ const ONE = "*";
 const REST = ">";
 
 /**
- * Prefix under which a node announces the names that it observes. No event has such a name,
- * so earlier versions send nothing for it.
+ * Prefix under which a node announces the names that it observes. No event has such a name.
  */
 export const OBSERVED = "devts.observe.";
 

@@ -396,7 +396,7 @@ export function decodeHelloAnswer(bytes: Uint8Array): HelloAnswer {
   return { configuration, founded, uid, ...time };
 }
 
-/** Writes an age at the end of a message, where released nodes ignore it. */
+/** Writes an age at the end of a message, unless it is below 1 ms. */
 function writeAge(writer: Writer, age = 0): void {
   if (age >= 1) writer.u32(Math.min(Math.floor(age), 0xffff_ffff));
 }

@@ -6,14 +6,7 @@ import type { Scope } from "../../behaviours/scope.ts";
 import { settledWithin } from "../../drainer.ts";
 import { listed } from "../../common/options.ts";
 import type { Replicated } from "../replicated.ts";
-import {
-  type Claim,
-  rowKey,
-  shareOf,
-  type Shares,
-  UNUSED,
-  valueOfClaim,
-} from "./shares.ts";
+import { type Claim, rowKey, type Shares, valueOfClaim } from "./shares.ts";
 import { WriteError } from "../errors.ts";
 
 /** Maximum time that a call waits for another node, in ms. */
@@ -116,8 +109,7 @@ export class Claims {
       await this.#meet();
     }
     if (!shares.claimOf(id)) {
-      const replicas = await this.#chooseList();
-      await this.#declare({ replicas, heirs: new Map() });
+      await this.#declare({ replicas: shares.replicas, heirs: new Map() });
     }
     const removed = shares.holders.filter((one) => !this.#listed.includes(one));
     if (removed.length === 0) return;
@@ -125,31 +117,6 @@ export class Claims {
     logger.warn(
       `${ids} hold shares, but are not in \`replicas\`: call takeOver(${ids}) after they have stopped for the last time`,
     );
-  }
-
-  /**
-   * Returns the list of the other nodes, or that of the program if they have none. Members of
-   * version 0.2.0 do not store theirs. But one gives all that it has of a counter that nobody
-   * uses, which shows by which list it has its share.
-   */
-  async #chooseList(): Promise<readonly string[]> {
-    const { id: self, members } = this.#scope;
-    const { limit, replicas } = this.#shares;
-    const unknown = [...members.keys()]
-      .filter((id) => !this.#shares.claimOf(id));
-    const held = await Promise.all(unknown.map(async (id) => {
-      const options = { timeout: GIFT_TIMEOUT };
-      const share: unknown = await this.#scope
-        .request(id, "share", [UNUSED, limit], options)
-        .catch(() => 0);
-      return { id, share };
-    }));
-    const shares = held.filter(({ share }) => share !== 0);
-    const without = replicas.filter((id) => id !== self);
-    const lists = [replicas, without, [...new Set([...replicas, ...unknown])]];
-    const isTheirs = (list: readonly string[]): boolean =>
-      shares.every(({ id, share }) => share === shareOf(limit, list, id));
-    return lists.find(isTheirs) ?? without;
   }
 
   /** Waits for another member, but not for long: this may be the first node. */

@@ -17,8 +17,6 @@ import { KeyMap } from "../store/key_map.ts";
 
 /** Separates the key of a counter from the id of a node. */
 const SEPARATOR = "\n";
-/** The key of a counter that nobody uses: it shows the share of a node at first. */
-export const UNUSED = "\x01unused";
 /** Stands for the key in rows with claims. */
 const CLAIMS = "\x01claims";
 /** Follows the id of a node that holds shares again after another one has taken over its own. */
@@ -170,7 +168,7 @@ export class Shares {
     }
     let surplus = this.#surplus ??= this.#sumOfSurplus();
     for (const [holder, share] of shares) {
-      // A released node with another list took that, or a gift to it has not arrived here yet.
+      // A row without a claim, as 0.2.0 stored it, took that by another list, or a gift to it has not arrived here yet.
       if (holder !== self && share < 0) surplus -= share;
     }
     const of = (node: string): number => shares.get(this.holderOf(node)) ?? 0;
@@ -237,12 +235,12 @@ export function rowOf(value: unknown): Row {
   return { added: amountOf(added), taken: amountOf(taken), given };
 }
 
-/** Returns the value of a row, which released versions read, too. */
+/** Returns the value of a row. */
 export function valueOfRow({ added, taken, given }: Row): unknown {
   return [added, taken, ...[...given].flat()];
 }
 
-/** Returns the value of a claim. Released versions read it as a row without amounts. */
+/** Returns the value of a claim. */
 export function valueOfClaim({ replicas, heirs }: Claim): unknown {
   return { replicas, heirs: [...heirs].flat() };
 }
@@ -274,7 +272,7 @@ export function isAmount(value: unknown): value is number {
 }
 
 /** Returns the share of a node if a limit is divided among a list, as on all nodes. */
-export function shareOf(
+function shareOf(
   limit: number,
   list: readonly string[],
   id: string,

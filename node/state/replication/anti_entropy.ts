@@ -224,7 +224,7 @@ export class AntiEntropy {
 
   // -- Streams --
 
-  /** Fetches all entries. If the node sends none, as versions up to 0.2, pulls bring them. */
+  /** Fetches all entries. If the stream fails before its first page, pulls bring them. */
   async #fetchAll(id: string): Promise<void> {
     const store = this.#store;
     const old = store.oldWrites();

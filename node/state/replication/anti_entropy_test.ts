@@ -238,7 +238,7 @@ Deno.test("AntiEntropy.fetch() works between two nodes that both have many entri
   for (let i = 0; i < COUNT; i++) {
     cluster.joining.log.write(`own ${i}`, VALUE, false);
   }
-  // Versions up to 0.2 do not accept the stream.
+  // Without the stream, pulls bring the entries.
   a.server.answerAll = () => {
     throw new StreamError("unhandled", "it does not handle the name");
   };

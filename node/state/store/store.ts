@@ -28,7 +28,6 @@ import { KnownWrites } from "./known_writes.ts";
 import { OldWrites } from "./old_writes.ts";
 import {
   ACK,
-  EXPIRING,
   type Head,
   PageEntries,
   PARTIAL,
@@ -456,8 +455,7 @@ export class Store {
 
   /** Returns the head of a question. */
   #head(): Head {
-    const head = headOf(this.replicas, this.#options.wallClock());
-    return { ...head, flags: EXPIRING };
+    return headOf(this.replicas, this.#options.wallClock());
   }
 
   // -- Comparisons with others --

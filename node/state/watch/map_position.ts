@@ -45,7 +45,6 @@ export function withSeen(position: Position, later: Position): Position {
 export function toCursor(position: Position): string {
   const writer = new Writer(256);
   writeHead(writer, { ...EMPTY, ...position });
-  // Versions up to 0.7 ignore this part.
   if (position.seen?.length) {
     writeHead(writer, { ...EMPTY, spans: position.seen });
   }

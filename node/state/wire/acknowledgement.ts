@@ -1,7 +1,4 @@
-/**
- * The format of `held` and `hold`, the acknowledgements of writes. Versions up to 0.2 ignore what
- * follows the sequence number.
- */
+/** The format of `held` and `hold`, the acknowledgements of writes. */
 import { Reader, Writer } from "../../wire/bytes.ts";
 
 /** The sender is still fetching the state. */

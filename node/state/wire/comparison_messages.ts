@@ -7,7 +7,6 @@ import {
   type Head,
   type MaxValue,
   readHead,
-  readMaxValue,
   writeHead,
 } from "./state_messages.ts";
 
@@ -119,7 +118,7 @@ export function readBuckets(
     const keyHash = reader.u32();
     summaries.push({ keyHash, low: reader.u32(), high: reader.u32() });
   }
-  return { head, buckets, summaries, maxValue: readMaxValue(reader) };
+  return { head, buckets, summaries, maxValue: reader.u32() };
 }
 
 /** Writes a list of numbers with its length. */

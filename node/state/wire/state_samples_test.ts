@@ -1,8 +1,4 @@
-/**
- * Samples of each format, as version 0.2.0 wrote them. This version reads them as the same
- * values, and writes the same bytes.
- */
-import { assertEquals } from "@std/assert";
+/** Samples of each format. A change of these bytes keeps nodes of two releases from sharing a cluster. */
 import { sample } from "../../wire/_sample.ts";
 import { json } from "@devts/protocol/json";
 import {
@@ -66,33 +62,24 @@ sample(
   (bytes) => readHead(new Reader(bytes)),
 );
 
-const PULL =
-  "02810000018bcfe5687b000100056164612d3100000000000000000000010000000000000000100000";
-const pull = {
-  head: {
-    flags: 129,
-    wallClock: 1_700_000_000_123,
-    spans: [{ id: "ada-1", from: 0, to: 2 ** 40 }],
-    retired: [],
-  },
-  maxValue: 2 ** 20,
-} as const;
 sample(
-  "question for later writes, whose end version 0.2.0 ignores",
-  `${PULL}0102`,
-  { ...pull, convertsTimes: true, kind: "set" } as const,
+  "question for later writes",
+  "02010000018bcfe5687b000100056164612d310000000000000000000001000000000000000010000002",
+  {
+    head: {
+      flags: 1,
+      wallClock: 1_700_000_000_123,
+      spans: [{ id: "ada-1", from: 0, to: 2 ** 40 }],
+      retired: [],
+    },
+    maxValue: 2 ** 20,
+    kind: "set",
+  } as const,
   ({ head, maxValue, kind }) => writePull(head, maxValue, kind),
   readPull,
 );
-Deno.test("readPull() reads the question of version 0.2.0, which ends earlier", () => {
-  assertEquals(readPull(Uint8Array.fromHex(PULL)), {
-    ...pull,
-    convertsTimes: false,
-    kind: null,
-  });
-});
 sample(
-  "other kind of state, which version 0.2.0 never sends",
+  "other kind of state",
   "03",
   "counter",
   writeOtherKind,
@@ -205,7 +192,7 @@ for (const [hex, answer] of ANSWERS) {
 }
 
 sample(
-  "answer of a voter with the age of its state, which version 0.2.0 ignores",
+  "answer of a voter with the age of its state",
   "000000000000000009000000040001feff00000708",
   { kind: "ok", ballot: 9, state: bytes, age: 1_800 } as const,
   encodeVoteAnswer,
@@ -213,7 +200,7 @@ sample(
 );
 
 sample(
-  "answer of a restored voter, whose last byte released versions ignore",
+  "answer of a restored voter",
   "000000000000000009000000040001feff0000070801",
   {
     kind: "ok",
@@ -276,7 +263,7 @@ for (const [hex, answer] of COMMAND_ANSWERS) {
 }
 
 sample(
-  "result of a command with the age of a session, which version 0.2.0 ignores",
+  "result of a command with the age of a session",
   "000000018bcfe5687b000000000000000009000000040001feff00000708",
   {
     answer: {
@@ -305,10 +292,13 @@ for (
 
 sample("keys", "00016100000002c3bc", ["a", "", "ü"], encodeKeys, decodeKeys);
 for (
-  const [hex, known] of [[
-    "00000000000000050002316601000000030000018bcfe5687b020003616461000231660003626f6200023265",
-    configuration,
-  ], ["00000000000000050002316600", null]] as const
+  const [hex, known] of [
+    [
+      "00000000000000050002316601000000030000018bcfe5687b020003616461000231660003626f6200023265",
+      configuration,
+    ],
+    ["00000000000000050002316600", null],
+  ] as const
 ) {
   sample(
     known ? "configuration of the voters" : "answer without a configuration",
