@@ -1,4 +1,5 @@
 import { assert, assertEquals, assertMatch, assertThrows } from "@std/assert";
+import { mock } from "node:test";
 import { contract, createNode } from "@devts/devts";
 import { ObjectError, objects } from "@devts/node/objects";
 import { SHARE, type SharedCallOptions } from "@devts/node/objects/internal";
@@ -500,6 +501,7 @@ Deno.test("a misspelt or missing option is refused", () => {
   for (
     const [options, message] of [
       [{}, "authorize must be"],
+      [{ authorize, ratelimit: {} }, "write `rateLimit`"],
       [
         { authorize, objects: { a: { objects, calls: authorize } } },
         'no "calls"',
@@ -512,6 +514,17 @@ Deno.test("a misspelt or missing option is refused", () => {
       [{ authorize, limits: { body: "1mb" } }, "limits.body"],
     ] as const
   ) assertThrows(() => gateway(options as never), TypeError, message);
+});
+
+Deno.test("another unknown option is reported with its line", async () => {
+  const warn = mock.method(console, "warn", () => {});
+  using _ = { [Symbol.dispose]: () => warn.mock.restore() };
+  const api = gateway({ authorize: () => "ada", colour: "red" });
+  assertMatch(
+    String(warn.mock.calls[0]?.arguments),
+    /no option `colour`.*gateway_test\.ts/,
+  );
+  assertEquals((await api(new Request("http://a/openapi.json"))).status, 200);
 });
 
 Deno.test("a user's slow calls leave room for those of others, and all run in order", async () => {

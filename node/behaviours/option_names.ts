@@ -6,7 +6,8 @@ import { atCall, reasonOf } from "../errors.ts";
 import { isMisspelling } from "../interest/misspelling.ts";
 import { CallSite, see } from "../common/call_sites.ts";
 import { quoted } from "../common/options.ts";
-import type { Logger } from "../types.ts";
+import { propertiesOf } from "../common/properties.ts";
+import type { WarningLog } from "../common/warnings.ts";
 
 /** The names of all options of a function. Those of the type are complete. */
 export type OptionNames<T> = Readonly<Record<keyof T, unknown>>;
@@ -34,7 +35,8 @@ export function optionsError<T>(
   const advice = Object.keys(options).filter((name) => !(name in names))
     .map((name) => adviceOn(name, options, names))
     .filter(({ isMisspelled }) => isMisspelled || isLiteral(options))
-    .map(({ text }) => text);
+    .map(({ text }) => text)
+    .filter((text) => !reasonOf(error).includes(text));
   if (advice.length > 0 && error instanceof Error) {
     error.message = [reasonOf(error), ...advice].join("; ");
   }
@@ -81,7 +83,7 @@ export function checkFeatureOptions(
 }
 
 /** Names that each node or behaviour has already reported, by the options of the function. */
-const reported = new WeakMap<object, WeakMap<Logger, Set<string>>>();
+const reported = new WeakMap<object, WeakMap<WarningLog, Set<string>>>();
 /** Maximum number of names that are reported for a function. */
 const MAX_REPORTED = 100;
 
@@ -90,7 +92,7 @@ const MAX_REPORTED = 100;
  * It logs a name once: the program may make the call in a loop.
  */
 export function warnOfUnknown(
-  logger: Logger,
+  logger: WarningLog,
   options: unknown,
   names: Readonly<Record<string, unknown>>,
 ): void {
@@ -110,9 +112,31 @@ export function warnOfUnknown(
   }
 }
 
+/**
+ * Refuses an unknown option that resembles a real one, as a misspelt `secret` would leave a node open. Logs a warning
+ * for any other: an option that has no meaning must not stop a server or its jobs.
+ *
+ * @param what Starts the message of the error.
+ * @throws {TypeError} If an option resembles one that is not given.
+ */
+export function refuseMisspelled(
+  what: string,
+  logger: WarningLog,
+  options: unknown,
+  names: Readonly<Record<string, unknown>>,
+): void {
+  const given = propertiesOf(options);
+  for (const name in given) {
+    if (Object.hasOwn(names, name)) continue;
+    const { text, isMisspelled } = adviceOn(name, given, names);
+    if (isMisspelled) throw new TypeError(`${what}: ${text}`);
+  }
+  warnOfUnknown(logger, options, names);
+}
+
 /** Returns true if something was not reported before. */
 function isFirst(
-  logger: Logger,
+  logger: WarningLog,
   names: Readonly<Record<string, unknown>>,
   what: string,
 ): boolean {
@@ -136,13 +160,16 @@ function adviceOn(
   names: Readonly<Record<string, unknown>>,
 ): { readonly text: string; readonly isMisspelled: boolean } {
   const known = Object.keys(names);
-  const free = known.filter((option) => !(option in options));
+  const given = propertiesOf(options);
+  const free = known.filter((option) => given[option] === undefined);
+  const shorter = free.filter((option) => isLonger(name, option));
+  // A name that begins with two options, such as `keep` and `keepFailed`, may mean neither.
   const meant = free.find((option) => isMisspelled(name, option)) ??
-    free.find((option) => isLonger(name, option));
+    (shorter.length === 1 ? shorter[0] : undefined);
   const advice = meant ? `: write \`${meant}\`` : `, only ${known.join(", ")}`;
   return {
     text: `there is no option \`${name}\`${advice}`,
-    isMisspelled: meant !== undefined,
+    isMisspelled: meant !== undefined || shorter.length > 0,
   };
 }
 
@@ -158,6 +185,6 @@ function isLonger(name: string, option: string): boolean {
 }
 
 /** Logs a warning with the line of the program that calls devts now. */
-export function warnWithLine(logger: Logger, text: string): void {
+export function warnWithLine(logger: WarningLog, text: string): void {
   logger.warn(text + see(new CallSite().line()));
 }

@@ -1,5 +1,9 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import { checkFeatureOptions, warnOfUnknown } from "./option_names.ts";
+import {
+  checkFeatureOptions,
+  refuseMisspelled,
+  warnOfUnknown,
+} from "./option_names.ts";
 
 const NAMES = { limit: true, window: true } as const;
 
@@ -50,4 +54,28 @@ Deno.test("warnOfUnknown() says what to pass in place of text or a number", () =
     '"a" has no effect: pass an object with limit, window',
     "5000 has no effect: pass an object with limit, window",
   ]);
+});
+
+Deno.test("refuseMisspelled() throws for a name that resembles an option, and reports any other once", () => {
+  const { warnings, logger } = newLog();
+  const check = (options: object): void =>
+    refuseMisspelled("Cannot start", logger, options, NAMES);
+  for (const name of ["limt", "Limit", "limits", "limitPerUser"]) {
+    assertThrows(
+      () => check({ other: 1, [name]: 1 }),
+      TypeError,
+      `Cannot start: there is no option \`${name}\`: write \`limit\``,
+    );
+  }
+  for (let i = 0; i < 3; i++) check({ limit: 1, max: i });
+  assertEquals(warnings, ["there is no option `max`, only limit, window"]);
+});
+
+Deno.test("a name that begins with two options gets neither as its hint", () => {
+  const names = { keep: true, keepFailed: true };
+  assertThrows(
+    () => checkFeatureOptions({ name: "a" }, { keepFailedRuns: true }, names),
+    TypeError,
+    "there is no option `keepFailedRuns`, only keep, keepFailed",
+  );
 });

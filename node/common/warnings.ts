@@ -4,7 +4,8 @@ import type { Clock } from "@devts/routing";
 /** Maximum number of keys of one logger. Once it is reached, warnings with further keys share one key. */
 const MAX_KEYS = 1_000;
 
-interface WarningLog {
+/** The part of a logger that takes warnings. */
+export interface WarningLog {
   warn(line: string): void;
 }
 

@@ -1,6 +1,6 @@
 // deno-lint-ignore-file no-console -- its test reads the output
 
-/** Prints the transactions of `cls-hooked` that a job and a step see. Its argument has the options of the node. */
+/** Prints the transactions of `cls-hooked` that a job and a step see. */
 import { createNamespace } from "cls-hooked";
 import { createNode } from "@devts/devts";
 import { define, mount } from "@devts/devts/define";
@@ -19,7 +19,6 @@ await using node = createNode({
   storage: memoryStorage(),
   transport: memory(),
   logLevel: "none",
-  ...JSON.parse(Deno.args[0] ?? "{}"),
 });
 const { reports, orders } = mount(node, {
   reports: define.jobs("reports", transaction),

@@ -20,6 +20,7 @@ const QUIET: View = {
   states: [],
   warnings: [],
   objects: [],
+  totals: [],
   missingVoters: 0,
   isDatabaseDown: false,
   databaseError: "",
