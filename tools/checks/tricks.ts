@@ -1,11 +1,11 @@
 /**
  * A **trick** is code that guesses, or that changes what devts does not own. Tricks break when a runtime, a bundler or a
- * library changes, so new code uses none: see "Rules for the code" in `CONTRIBUTING.md`. This file lists those that
- * released behaviour needs. `tricks_test.ts` fails if the code has more or fewer.
+ * library changes, so new code uses none: see "Rules for the code" in `CONTRIBUTING.md`. This file lists the
+ * exceptions. `tricks_test.ts` fails if the code has more or fewer.
  *
  * These further ones have no form that a search can find:
  *
- * - `result_holders.ts` looks for the ids of steps in an idempotency key, as released programs pass only that string.
+ * - `result_holders.ts` looks for the ids of steps in an idempotency key, as applications pass only that string.
  * - `outgoing_calls.ts` attributes a call to the method of the same microtask, as async context is slow in Node.js 22.
  * - `watched_promise.ts` notices an `await` by a getter, to report failures that nobody awaits.
  * - `shared_callbacks.ts` recognizes `Promise.race` by the callbacks that it passes to `then`, only to refuse a swallowed message.
@@ -66,7 +66,7 @@ const OWN = "The object belongs to devts.";
 
 /** All tricks of the published code. Only the last group may grow. */
 export const ALLOWED: readonly Allowed[] = [
-  // Released features stand on these. Where a reason names an alternative, new applications should use that.
+  // Documented features stand on these. Where a reason names an alternative, applications should prefer that.
   [
     "devts/workflows/execution/races.ts",
     "patch",
@@ -169,7 +169,7 @@ export const ALLOWED: readonly Allowed[] = [
     "devts/compose/browser_symbols.ts",
     "patch",
     1,
-    "Some browsers, and the contexts of `node:vm` in Node.js 22, lack `Symbol.dispose`.",
+    "Safari lacks `Symbol.dispose`.",
   ],
   [
     "devts/define/errors.ts",
