@@ -34,8 +34,8 @@ function wordsOf(
 ): ReadonlyMap<string, readonly string[]> {
   const words = new Map<string, readonly string[]>();
   for (const [first = "", second] of commands.map((name) => name.split(" "))) {
-    const known = words.get(first) ?? [];
-    words.set(first, second === undefined ? known : [...known, second]);
+    const known = words.getOrInsert(first, []);
+    if (second !== undefined) known.push(second);
   }
   return words;
 }

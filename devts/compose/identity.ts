@@ -116,7 +116,7 @@ async function readIdentity(
   const grantFile = await readText(granted);
   return await explained(granted, async () => {
     const { grant, certificate } = textsIn(grantFile, "grant", "certificate");
-    const bytes = Uint8Array.from(atob(grant), (char) => char.charCodeAt(0));
+    const bytes = Uint8Array.fromBase64(grant);
     const { keys } = identity;
     return {
       ...await identityFromKeyPair(keys, bytes),
@@ -145,7 +145,7 @@ export async function signIdentity(
   of: Grant,
 ): Promise<string> {
   const granted = await grant(authority, of);
-  const text = btoa(String.fromCharCode(...granted));
+  const text = granted.toBase64();
   // Guests are never dialled, so they need no certificate.
   const certificate = of.rights ? "" : await certificateOf(authority, of);
   return `${JSON.stringify({ grant: text, certificate }, null, 2)}\n`;

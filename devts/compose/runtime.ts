@@ -1,7 +1,15 @@
-/** Names the runtime of this program in messages. */
+/** Refuses a runtime that lacks features which devts uses. */
 import process from "node:process";
 
 type Texts = Readonly<Record<string, string | undefined>>;
+
+/** @throws {TypeError} If the runtime is too old. Otherwise a server would start, and fail at some later call. */
+export function checkRuntime(): void {
+  if ("getOrInsert" in Map.prototype) return;
+  throw new TypeError(
+    `Cannot create a node: ${tooOld()}; use Node.js 26, Deno 2.9, Bun 1.5, or a later version`,
+  );
+}
 
 /** Returns the message about a runtime that is too old for nodes. Without `--bun`, `bun x` starts Node.js. */
 export function tooOld(

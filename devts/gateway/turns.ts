@@ -18,8 +18,7 @@ export class Turns {
 
   /** Runs a call in its turn. `id` stands for its user and key. Rejects with status 429 if it has waited too long. */
   async run(id: string, call: () => unknown): Promise<unknown> {
-    const line = this.#lines.get(id) ?? { running: 0 };
-    this.#lines.set(id, line);
+    const line = this.#lines.getOrInsert(id, { running: 0 });
     if (line.running < MAX_RUNNING) line.running++;
     else await turnIn(line.waiting ??= new Set());
     try {

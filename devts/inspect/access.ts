@@ -111,7 +111,7 @@ function loginIn(
   if (scheme.toLowerCase() === "bearer") return { user: "", credential: value };
   if (scheme.toLowerCase() !== "basic") return null;
   try {
-    const bytes = Uint8Array.from(atob(value), (char) => char.charCodeAt(0));
+    const bytes = Uint8Array.fromBase64(value);
     const [user = "", ...password] = new TextDecoder().decode(bytes).split(":");
     return { user, credential: password.join(":") };
   } catch {

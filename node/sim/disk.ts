@@ -63,8 +63,7 @@ export class Disk {
           return Promise.reject(new StorageError("busy", message));
         }
         open.add(id);
-        const rows = this.#tables.get(id) ?? new Map<string, Uint8Array>();
-        this.#tables.set(id, rows);
+        const rows = this.#tables.getOrInsertComputed(id, () => new Map());
         const written = (one: PendingCommit): void => {
           apply(one);
           pending.splice(pending.indexOf(one), 1);

@@ -102,8 +102,7 @@ export function readYourWrites(history: History): void {
   const last = new Map<string, Operation[]>();
   for (const one of history) {
     const place = `${one.session} ${one.key}`;
-    const before = last.get(place) ?? [];
-    last.set(place, before);
+    const before = last.getOrInsert(place, []);
     if (one.outcome !== "ok") continue;
     if (one.kind !== "read") {
       before.push(one);

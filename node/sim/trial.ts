@@ -124,8 +124,7 @@ export class Trial<S> {
       store: null,
     };
     this.#programs.set(id, own);
-    const disk = this.#disks.get(id) ?? new Disk();
-    this.#disks.set(id, disk);
+    const disk = this.#disks.getOrInsertComputed(id, () => new Disk());
     const storage = disk.attach(machine);
     const parts = simulatedParts(machine);
     let node: Node<AnyEvents> | null = null;

@@ -52,9 +52,37 @@ for (const [entry, expected] of Object.entries(LOADS)) {
   });
 }
 
-Deno.test("an import of sqlite() does not load SQLite, of which Node.js 22 warns", () => {
+Deno.test("an import of sqlite() does not load SQLite", () => {
   const loaded = modulesOf(new URL(PARTS.sqlite, ROOT));
   assert(loaded.has("node:fs") && !loaded.has("node:sqlite"));
+});
+
+/** The entries that pages bundle. */
+const IN_BROWSERS = [
+  "./browser",
+  "./client",
+  "./state",
+  ...["gossip", "heartbeat", "hop", "map", "path"].map((one) =>
+    `./routing/${one}`
+  ),
+];
+/** Methods that the oldest browsers of `docs/reference/transports.md` lack. */
+const TOO_NEW =
+  /\.(?:getOrInsert\w*|(?:to|from)(?:Base64|Hex))\(|\b(?:Promise\.try|RegExp\.escape)\(|\bTemporal\.\w+\./;
+
+Deno.test("code for browsers calls no method that only newer browsers have", async () => {
+  const modules = new Set(
+    IN_BROWSERS.flatMap((
+      entry,
+    ) => [...modulesOf(new URL(exports.get(entry) ?? "", ROOT))]),
+  );
+  const found: string[] = [];
+  for (const url of modules) {
+    if (!url.startsWith("file:")) continue;
+    const call = TOO_NEW.exec(await Deno.readTextFile(new URL(url)));
+    if (call) found.push(`${url}: ${call[0]}`);
+  }
+  assertEquals(found, []);
 });
 
 Deno.test("the module of each part exists", async () => {

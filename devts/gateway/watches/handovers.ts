@@ -46,7 +46,7 @@ export class Handovers {
     const length = OVERHEAD + typed.length + (plain?.length ?? 0);
     const entry: Entry = { ...handover, id, until: now + this.#maxAge, length };
     this.#all.add(entry);
-    this.#byId.set(id, (this.#byId.get(id) ?? new Set<Entry>()).add(entry));
+    this.#byId.getOrInsertComputed(id, () => new Set()).add(entry);
     this.#length += length;
     this.#expire(now);
   }

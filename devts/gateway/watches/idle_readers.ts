@@ -28,8 +28,7 @@ export class IdleReaders {
   add(reader: IdleReader): void {
     (reader.keys ? this.#withKeys : this.#withRules).add(reader);
     for (const key of reader.keys ?? []) {
-      const readers = this.#byKey.get(key) ?? new Set();
-      this.#byKey.set(key, readers.add(reader));
+      this.#byKey.getOrInsertComputed(key, () => new Set()).add(reader);
     }
   }
 

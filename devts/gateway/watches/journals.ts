@@ -109,8 +109,8 @@ export class Journals implements JournalHost {
       if (!journal.readers.delete(reader) || journal.readers.size > 0) return;
       if (!this.#watches.has(journal)) return;
       this.#idle.set(journal, [this.now(), user]);
-      const own = this.#idleByUser.get(user) ?? new Set<Journal>();
-      this.#idleByUser.set(user, own.add(journal));
+      const own = this.#idleByUser.getOrInsertComputed(user, () => new Set())
+        .add(journal);
       const hasTooMany = own.size > this.maxIdleOfUser;
       if (!hasTooMany && this.#idle.size <= MAX_IDLE) return;
       const [oldest = journal] = hasTooMany ? own : this.#idle.keys();
