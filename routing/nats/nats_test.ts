@@ -6,7 +6,10 @@ import {
   assertThrows,
 } from "@std/assert";
 import { connect, type NatsConnection } from "@nats-io/transport-node";
+import { Socket } from "node:net";
 import { Writer } from "../common/bytes.ts";
+import { connectToNats } from "./client.ts";
+import { parseServers } from "./servers.ts";
 import { NatsServer, SERVER } from "./_nats_server.ts";
 import { writePeer } from "../common/peer_codec.ts";
 import { seededRandom } from "../common/random.ts";
@@ -304,9 +307,11 @@ test("open() waits longer for the other nodes if the server is slow", async (ser
   const clock = new VirtualClock();
   const cluster = "test";
   await using one = new Station("a", { servers: server.url, cluster });
-  await using two = new Station("b", { servers: proxy.url, cluster }, {
-    clock,
-  });
+  await using two = new Station(
+    "b",
+    { servers: proxy.url, cluster },
+    { clock },
+  );
   await one.router.open();
   const opening = two.router.open();
   await until(() => one.nodes.length === 1);
@@ -350,10 +355,13 @@ test("explains whether a packet goes to the server or waits for it", async (serv
   const [{ router }] = await four(server, stack);
   assert(isExplaining(router));
   const { how, why, ways } = router.explain("b");
-  assertEquals([how, ways], ["server", [{
-    nodes: ["a", "b"],
-    isWhole: false,
-  }]]);
+  assertEquals(
+    [how, ways],
+    ["server", [{
+      nodes: ["a", "b"],
+      isWhole: false,
+    }]],
+  );
   assertStringIncludes(why, "it was heard at the NATS server ");
   assertEquals(router.explain("nobody"), {
     how: "none",
@@ -826,6 +834,41 @@ test(
   },
   `authorization { user: ada, password: first }`,
 );
+
+test("survives a late error of each socket, and changes no other connection", async (server) => {
+  /** Emits an error on the socket after removing its listeners, as the client does at a reset. */
+  function resetLate(connection: NatsConnection): void {
+    const socket: unknown = ["protocol", "transport", "socket"]
+      .reduce((owner, name) => Reflect.get(owner, name), connection);
+    assert(socket instanceof Socket);
+    const listeners = socket.eventNames().map((name) =>
+      [name, socket.listeners(name)] as const
+    );
+    socket.removeAllListeners();
+    try {
+      socket.emit("error", new Error("reset"));
+    } finally {
+      for (const [name, all] of listeners) {
+        for (const listener of all) socket.on(name, listener);
+      }
+    }
+  }
+  await using own = await connectToNats({
+    servers: parseServers([server.url]),
+    connection: {},
+    name: "own",
+    random: () => 0,
+  });
+  {
+    await using other = await connect({ servers: server.url });
+    assertThrows(() => resetLate(other), Error, "reset");
+  }
+  resetLate(own);
+  const statuses = own.status();
+  await own.reconnect();
+  for await (const { type } of statuses) if (type === "reconnect") break;
+  resetLate(own);
+});
 
 function text(content: string): Uint8Array {
   return new TextEncoder().encode(content);

@@ -186,8 +186,8 @@ export const ALLOWED: readonly Allowed[] = [
   [
     "routing/nats/client.ts",
     "patch",
-    1,
-    "The client of NATS removes the error listener of its socket, so a late error would end the process.",
+    2,
+    "The client of NATS removes the error listener of its socket, so a late error would end the process. It hides its transport class, so devts wraps the transports of its own connections.",
   ],
   [
     "transport/sockets.ts",
