@@ -256,9 +256,9 @@ export function expressSessionStore<C extends StoreClass>(
 }
 
 /**
- * Returns a store for `@fastify/session`, with the guarantees of {@linkcode expressSessionStore}.
+ * Returns a store for `@fastify/session` 11.2 or later, with the guarantees of {@linkcode expressSessionStore}.
  *
- * From version 11.2 on, nothing is saved if the session has expired or ended during the request, or another request
+ * Nothing is saved if the session has expired or ended during the request, or another request
  * has regenerated it. Your own `save()`, `regenerate()` or `set` then fails with `ENOENT`. The automatic save does
  * not fail, but clears the cookie.
  *

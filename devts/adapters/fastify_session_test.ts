@@ -1,8 +1,6 @@
-/** From 11.2 on, `@fastify/session` keeps the id in the store across a login, and changes a generation. */
+/** `@fastify/session` keeps the id in the store across a login, and changes a generation. */
 import { assert, assertEquals, fail } from "@std/assert";
-import fastifySession from "@fastify/session";
-// @ts-types="@fastify/session"
-import olderFastifySession from "@fastify/session-11.1";
+import { sign } from "@fastify/cookie";
 import type { FastifyInstance } from "fastify";
 import { fastifyApp } from "../../examples/tests/_session_apps.ts";
 import type { Sessions } from "../sessions/mod.ts";
@@ -121,18 +119,19 @@ Deno.test("compareAndSet() says what to pass if the sessions cannot compare", ()
     assert(String(message).includes("pass the result of"), String(message));
   }));
 
-Deno.test("a user stays logged in from @fastify/session 11.1 to 11.2, and end() logs out", () =>
+Deno.test("a stored session without a generation stays logged in, and end() logs out", () =>
   withSessions(async (all) => {
-    const [old, next] = [olderFastifySession, fastifySession].map((plugin) =>
-      fastifyApp(fastifySessionStore(all), () => Promise.resolve(), plugin)
-        .get("/id", ({ session }) => session.sessionStoreId)
-    );
-    if (!old || !next) fail();
-    const first = await get(old, "/login");
-    const added = await get(next, "/add/tea", first.cookie);
-    assertEquals((await get(next, "/cart", added.cookie)).body, '{"tea":1}');
-    const { cookie } = await get(next, "/login", added.cookie);
-    assertEquals((await get(next, "/cart", cookie)).body, "{}");
-    await all.end((await get(next, "/id", cookie)).body);
-    assertEquals((await get(next, "/cart", cookie)).body, "null");
+    const app = fastifyApp(fastifySessionStore(all), () => Promise.resolve())
+      .get("/id", ({ session }) => session.sessionStoreId);
+    await all.create("7f3a", {
+      user: "ada",
+      cookie: { originalMaxAge: HOUR, secure: false },
+    }, HOUR);
+    const signed = encodeURIComponent(sign("7f3a", "test".repeat(8)));
+    const added = await get(app, "/add/tea", `sessionId=${signed}`);
+    assertEquals((await get(app, "/cart", added.cookie)).body, '{"tea":1}');
+    const { cookie } = await get(app, "/login", added.cookie);
+    assertEquals((await get(app, "/cart", cookie)).body, "{}");
+    await all.end((await get(app, "/id", cookie)).body);
+    assertEquals((await get(app, "/cart", cookie)).body, "null");
   }));

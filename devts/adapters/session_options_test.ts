@@ -5,8 +5,6 @@ import { memoryRegisters } from "@devts/node/coordination";
 import { memoryStorage } from "@devts/node/storage";
 import cookies from "@fastify/cookie";
 import fastifySession, { type FastifySessionOptions } from "@fastify/session";
-// @ts-types="@fastify/session"
-import olderFastifySession from "@fastify/session-11.1";
 // @ts-types="@types/express"
 import express from "express";
 // @ts-types="@types/express-session"
@@ -144,19 +142,18 @@ const FASTIFY_OPTIONS: readonly Partial<FastifySessionOptions>[] = [
 ];
 
 function startFastify(
-  plugin: typeof fastifySession,
   options: Partial<FastifySessionOptions>,
   all: Sessions | null,
 ): App | Promise<App> {
   // Its own store keeps the live objects, and so also changes that were never saved.
   const texts = new Map<string, string>();
-  const own = new plugin.MemoryStore(Object.assign(new Map(), {
+  const own = new fastifySession.MemoryStore(Object.assign(new Map(), {
     set: (id: string, data: object) => texts.set(id, JSON.stringify(data)),
     get: (id: string) => JSON.parse(texts.get(id) ?? "null"),
     delete: (id: string) => texts.delete(id),
   }));
   const app = fastify();
-  app.register(cookies).register(plugin, {
+  app.register(cookies).register(fastifySession, {
     secret,
     cookie: { maxAge: HOUR, secure: false },
     ...options,
@@ -178,16 +175,7 @@ function startFastify(
   return fastifyServer(app);
 }
 
-compare(
-  "fastifySessionStore()",
-  FASTIFY_OPTIONS,
-  (options, all) => startFastify(fastifySession, options, all),
-);
-compare(
-  "fastifySessionStore() with 11.1",
-  FASTIFY_OPTIONS,
-  (options, all) => startFastify(olderFastifySession, options, all),
-);
+compare("fastifySessionStore()", FASTIFY_OPTIONS, startFastify);
 
 type HonoOptions = Omit<Parameters<typeof sessionMiddleware>[0], "store">;
 

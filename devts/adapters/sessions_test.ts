@@ -1,9 +1,6 @@
 /** Runs the session middleware of Express, Fastify and Hono with stores that two servers share. */
 import { assert, assertEquals, fail } from "@std/assert";
 import { once } from "node:events";
-import fastifySession from "@fastify/session";
-// @ts-types="@fastify/session"
-import olderFastifySession from "@fastify/session-11.1";
 // @ts-types="@types/express-session"
 import session from "express-session";
 import {
@@ -70,7 +67,6 @@ async function check(web: Web): Promise<void> {
   assertEquals(await get("/cart"), "{}");
   assertEquals(await get("/cart"), "{}");
   assertEquals(calls() - before, 2 * callsPerRead, "calls without changes");
-  assertEquals(await cartAfter(web, "/add/tea?slow"), { milk: 1, tea: 1 });
 }
 
 /** Returns the cart after a slow request has ended after another one has added milk. */
@@ -90,6 +86,18 @@ async function checkConflict(web: Web): Promise<void> {
 
 async function checkReader(web: Web): Promise<void> {
   assertEquals(await cartAfter(web, "/wait"), { milk: 1 });
+}
+
+/** A slow request changes the cart after another one has changed the theme. */
+async function checkFields({ get, gate }: Web): Promise<void> {
+  await get("/login");
+  const slow = get("/add/tea?slow");
+  await gate.reached.promise;
+  await get("/theme/dark");
+  gate.opened.resolve();
+  await slow;
+  assertEquals(await get("/cart"), '{"tea":1}');
+  assertEquals(await get("/theme/light"), "dark");
 }
 
 /** A slow request of a visitor ends after the visitor has logged in. */
@@ -116,7 +124,6 @@ async function checkLogout({ get, gate }: Web): Promise<void> {
 
 async function withExpress(
   work: (web: Web) => Promise<void>,
-  defaults?: "1.0",
 ): Promise<void> {
   await withSessions(async (all) => {
     const gate = new Gate();
@@ -141,12 +148,11 @@ async function withExpress(
         server.close();
       }
     }
-  }, defaults);
+  });
 }
 
 async function withHono(
   work: (web: Web) => Promise<void>,
-  defaults?: "1.0",
 ): Promise<void> {
   await withSessions(async (all) => {
     const gate = new Gate();
@@ -160,18 +166,16 @@ async function withHono(
     );
     // Hono gives each visitor a cookie.
     await work({ get, gate, calls, callsPerVisit: 1 });
-  }, defaults);
+  });
 }
 
 async function withFastify(
   work: (web: Web) => Promise<void>,
-  defaults?: "1.0",
-  plugin = fastifySession,
 ): Promise<void> {
   await withSessions(async (all) => {
     const gate = new Gate();
     const apps = [1, 2].map(() =>
-      fastifyApp(fastifySessionStore(all), () => gate.pass(), plugin)
+      fastifyApp(fastifySessionStore(all), () => gate.pass())
     );
     const get = browser(async (url, cookie, turn) => {
       const app = apps[turn % 2] ?? fail();
@@ -183,29 +187,27 @@ async function withFastify(
     });
     // Fastify renews the cookie by saving the session.
     await work({ get, gate, calls: () => all.counters.calls, callsPerRead: 2 });
-  }, defaults);
+  });
 }
 
 const FRAMEWORKS: Readonly<Record<string, typeof withExpress>> = {
   "expressSessionStore()": withExpress,
   "fastifySessionStore()": withFastify,
-  "fastifySessionStore() with 11.1": (work, defaults) =>
-    withFastify(work, defaults, olderFastifySession),
   "honoSessionStore()": withHono,
 };
 
 for (const [name, run] of Object.entries(FRAMEWORKS)) {
-  Deno.test(`${name} shares sessions, and keeps the changes of concurrent requests`, () =>
+  Deno.test(`${name} shares sessions, and saves none that is only read`, () =>
     run(check));
   Deno.test(`${name} brings no session back after the user has logged out`, () =>
     run(checkLogout));
   Deno.test(`${name} keeps a login during a slow request`, () =>
     run(checkLogin));
-  Deno.test(`${name} does the same with defaults, but merges no values`, async () => {
-    for (const one of [checkLogin, checkLogout, checkConflict, checkReader]) {
-      await run(one, "1.0");
-    }
-  });
+  Deno.test(`${name} keeps the last save of a field`, () => run(checkConflict));
+  Deno.test(`${name} lets no slow reader undo a change`, () =>
+    run(checkReader));
+  Deno.test(`${name} keeps concurrent changes to different fields`, () =>
+    run(checkFields));
 }
 
 Deno.test("expressSessionStore() brings no session back for code that changes its data", () =>
@@ -273,7 +275,7 @@ Deno.test("honoSessionStore() ends no session early that is only read", () =>
     assert((next?._expire ?? "") >= end);
   }));
 
-Deno.test("with defaults, sessions() mixes no values of two requests that change the same field", () =>
+Deno.test("sessions() mixes no values of two requests that change the same field", () =>
   withSessions(async (all) => {
     async function afterBoth(
       ...[before, ...others]: [Json, Json, Json]
@@ -343,7 +345,7 @@ Deno.test("with defaults, sessions() mixes no values of two requests that change
       ),
       { cookie: 2, ...fields({ flash: {}, theme: "dark" }) },
     );
-  }, "1.0"));
+  }));
 
 Deno.test("sessions() finds none for a cookie that is no id", () =>
   withSessions(async (all) => {

@@ -16,6 +16,7 @@ declare module "express-session" {
   interface SessionData {
     user: string;
     cart: Cart;
+    theme: string;
   }
 }
 
@@ -23,6 +24,7 @@ declare module "fastify" {
   interface Session {
     user?: string;
     cart?: Cart;
+    theme?: string;
   }
 }
 
@@ -53,6 +55,11 @@ export function expressApp(
     session.cart = { ...session.cart, [params.article]: 1 };
     response.send("added");
   });
+  app.get("/theme/:name", ({ params, session }, response) => {
+    const before = session.theme ?? "";
+    session.theme = params.name;
+    response.send(before);
+  });
   app.get("/wait", async (_, response) => {
     await wait();
     response.send("waited");
@@ -70,7 +77,13 @@ export function expressApp(
 export function honoApp(
   store: Parameters<typeof sessionMiddleware>[0]["store"],
   wait: () => Promise<void>,
-): Hono<{ Variables: { session: Session<{ user: string; cart: Cart }> } }> {
+): Hono<
+  {
+    Variables: {
+      session: Session<{ user: string; cart: Cart; theme: string }>;
+    };
+  }
+> {
   const app: ReturnType<typeof honoApp> = new Hono();
   app.use(sessionMiddleware({ store, expireAfterSeconds: 86_400 }));
   app.get("/login", (context) => {
@@ -83,6 +96,12 @@ export function honoApp(
     const article = context.req.param("article");
     session.set("cart", { ...session.get("cart"), [article]: 1 });
     return context.text("added");
+  });
+  app.get("/theme/:name", (context) => {
+    const session = context.get("session");
+    const before = session.get("theme") ?? "";
+    session.set("theme", context.req.param("name"));
+    return context.text(before);
   });
   app.get("/wait", (context) => wait().then(() => context.text("waited")));
   app.get("/cart", (context) => {
@@ -100,10 +119,9 @@ export function honoApp(
 export function fastifyApp(
   store: SessionStore,
   wait: () => Promise<void>,
-  plugin: typeof fastifySession = fastifySession,
 ): FastifyInstance {
   const app = fastify();
-  app.register(cookies).register(plugin, {
+  app.register(cookies).register(fastifySession, {
     store,
     secret: "test".repeat(8),
     saveUninitialized: false,
@@ -120,6 +138,14 @@ export function fastifyApp(
     session.cart = { ...session.cart, [params.article]: 1 };
     return "added";
   });
+  app.get<{ Params: { name: string } }>(
+    "/theme/:name",
+    ({ params, session }) => {
+      const before = session.theme ?? "";
+      session.theme = params.name;
+      return before;
+    },
+  );
   app.get("/wait", () => wait().then(() => "waited"));
   app.get(
     "/cart",
