@@ -1,6 +1,6 @@
 /**
- * The promises of `once` with the npm package: for `Bun.SQL`, and for other versions of the libraries than those of
- * `examples/deno.lock`. The commands are in the variable RUNTIMES: `RUNTIMES=node,bun`. `deno task npm` has to come first.
+ * The promises of `once` with the npm package: in Node.js, for `Bun.SQL`, and for postgres.js 3.
+ * The commands are in the variable RUNTIMES: `RUNTIMES=node,bun`. `deno task npm` has to come first.
  */
 import { assert } from "@std/assert";
 import {
@@ -15,9 +15,7 @@ const runtimes = Deno.env.get("RUNTIMES")?.split(",") ?? [];
 const bun = runtimes.find((one) => one.endsWith("bun"));
 const node = runtimes.findLast((one) => one.endsWith("node"));
 
-const OLDEST =
-  "pg@8.11.0 postgres@3.4.5 drizzle-orm@0.30.0 kysely@0.27.0 knex@2.5.1 sequelize@6.30.0";
-const NEWEST =
+const LATEST =
   "pg@8.23.1 postgres@4.4.0 drizzle-orm@0.45.4 kysely@0.29.10 knex@3.3.0 sequelize@6.37.8";
 const FILES = [
   "_proxy",
@@ -97,8 +95,8 @@ function test(
   });
 }
 
-test("Bun.SQL, also through PgBouncer", bun, NEWEST, ["Bun.SQL"]);
-test("the oldest versions", node, OLDEST, [
+test("Bun.SQL, also through PgBouncer", bun, LATEST, ["Bun.SQL"]);
+test("the libraries in Node.js", node, LATEST, [
   "pg",
   "postgres.js",
   "Drizzle on pg",
@@ -107,9 +105,7 @@ test("the oldest versions", node, OLDEST, [
   "Knex",
   "Sequelize",
 ]);
-// The lockfile has the newest versions of the others.
-test("the newest versions", node, NEWEST, [
+test("postgres.js 3", node, LATEST.replace(/postgres@\S+/, "postgres@3.4.13"), [
   "postgres.js",
   "Drizzle on postgres.js",
-  "Kysely",
 ]);

@@ -63,8 +63,8 @@ for (const runtime of runtimes) {
 }
 
 const node = runtimes.find((runtime) => runtime.endsWith("node"));
-for (const version of node ? [5, 7] : []) {
-  Deno.test(`the first programs compile with TypeScript ${version} and the tsconfig.json of the manual`, async () => {
+if (node) {
+  Deno.test("the first programs compile with the tsconfig.json of the manual", async () => {
     await using directory = await npmProject();
     const save = (file: string, text = ""): Promise<void> =>
       Deno.writeTextFile(`${directory.path}/${file}`, text);
@@ -91,10 +91,10 @@ for (const version of node ? [5, 7] : []) {
       }
     }
     const compiler = new URL(
-      `tools/npm/node_modules/typescript${version}/`,
+      "tools/npm/node_modules/typescript/",
       ROOT,
     );
-    const { stdout } = await new Deno.Command(node ?? "", {
+    const { stdout } = await new Deno.Command(node, {
       // The manual skips the declarations of libraries, for Drizzle. Ours must compile.
       args: [`${compiler.pathname}bin/tsc`, "--skipLibCheck", "false"],
       cwd: directory.path,

@@ -2,7 +2,7 @@
  * Servers in other runtimes on one database, with the npm package. Their commands are in the variable RUNTIMES:
  * `RUNTIMES=node,bun`. `deno task npm` has to come first.
  */
-import { assert, assertEquals, assertRejects } from "@std/assert";
+import { assertEquals, assertRejects } from "@std/assert";
 import { Postgres, POSTGRES_BIN, sql } from "../../devts/postgres/_server.ts";
 import { tempFolder } from "../../node/storage/_files.ts";
 import { ROOT } from "../../tools/members.ts";
@@ -70,8 +70,6 @@ Deno.test({
       }
       assertEquals(await fleet.losses(), [], fleet.log);
       assertEquals(fleet.failures, []);
-      // The program also imports sqlite(), of which Node.js 22 would warn.
-      assert(!/sqlite/i.test(fleet.log), fleet.log);
     } finally {
       await Deno.remove(folder, { recursive: true });
     }

@@ -189,7 +189,7 @@ Deno.test({
       );
       await run(folder, "npm", [
         ...["install", "--ignore-scripts", "--no-audit", "--install-links"],
-        ...["typescript@5", "@types/node@22", "yjs@13", "y-protocols@1"],
+        ...["typescript@7", "@types/node@26", "yjs@13", "y-protocols@1"],
         "@bull-board/api@9",
         new URL("dist", root).pathname,
       ]);
