@@ -1,22 +1,20 @@
-import { assertEquals, assertRejects } from "@std/assert";
+import { assertEquals, assertRejects, assertThrows } from "@std/assert";
 import { systemClock } from "@devts/routing/clock";
+import pg from "pg";
 import postgresJs from "postgres";
+// @ts-types="postgres"
+import postgresJs3 from "postgres-3";
 import { Log } from "../../node/tests/_support.ts";
 import { Postgres, POSTGRES_BIN, sql } from "./_server.ts";
 import { clientDriver, type Driver, type PostgresClient } from "./driver.ts";
 import { PassingError } from "./failures.ts";
+import { postgres } from "./mod.ts";
 import { until } from "./tests/_trial.ts";
 
 const { signal } = new AbortController();
 
-function driverOf(
-  client: PostgresClient,
-  allowOpenTransaction = false,
-): Driver {
-  return clientDriver(client, {
-    node: { clock: systemClock(), logger: new Log() },
-    allowOpenTransaction,
-  });
+function driverOf(client: PostgresClient): Driver {
+  return clientDriver(client, { clock: systemClock(), logger: new Log() });
 }
 
 /** Resolves to the rows of a statement that needs a commit. */
@@ -38,12 +36,41 @@ Deno.test("an unchecked statement is not resent into the application's next tran
   let sent = 0;
   const query = (): Promise<unknown> =>
     sent++ === 0 ? Promise.reject(failed) : Promise.resolve({ rows: [] });
-  const driver = driverOf({ query }, true);
+  const driver = clientDriver({ query });
   await assertRejects(
     () => driver.query("select", [], signal),
     Error,
     "is aborted",
   );
+});
+
+Deno.test("allowOpenTransaction is refused for a pool, and accepted for a single connection", () => {
+  // Nothing connects to this address.
+  const url = "postgres://127.0.0.1:1/shop";
+  const options = { allowOpenTransaction: true };
+  for (
+    const pool of [url, new pg.Pool({ max: 2 }), postgresJs(url, { max: 2 })]
+  ) {
+    assertThrows(
+      () => postgres(pool, options),
+      TypeError,
+      "Remove the option, or pass one connection",
+    );
+    postgres(pool, { allowOpenTransaction: false });
+  }
+  for (
+    const single of [
+      new pg.Client(url),
+      new pg.Pool({ max: 1 }),
+      postgresJs(url, { max: 1 }),
+      postgresJs(`${url}?max=1`),
+    ]
+  ) postgres(single, options);
+});
+
+Deno.test("a pool that cannot report an open transaction is refused", () => {
+  const pool = Object.assign(new pg.Pool(), { Client: class {} });
+  assertThrows(() => postgres(pool), TypeError, "Update pg");
 });
 
 Deno.test({
@@ -56,7 +83,8 @@ Deno.test({
       run: (pool: postgresJs.Sql) => Promise<void>,
     ): Promise<boolean> =>
       test.step(name, async () => {
-        const pool = postgresJs(server.url, { max: 2 });
+        // Version 4 closes a connection that is released with an open transaction.
+        const pool = postgresJs3(server.url, { max: 2 });
         await run(pool).finally(() => pool.end({ timeout: 0.1 }));
       });
 

@@ -1,5 +1,4 @@
 /** Checks what the database returns, and converts what it cannot hold. */
-import { Buffer } from "node:buffer";
 
 /** Returns a value of JSON with its type. Throws if it has another shape. */
 export type Shape<T> = (value: unknown) => T;
@@ -31,7 +30,7 @@ export const escaped: Shape<string> = (value) =>
 
 /** Reads base64. */
 export const bytes: Shape<Uint8Array> = (value) =>
-  new Uint8Array(Buffer.from(string(value), "base64"));
+  Uint8Array.fromBase64(string(value));
 
 export function nullable<T>(shape: Shape<T>): Shape<T | null> {
   return (value) => value === null ? null : shape(value);
@@ -65,6 +64,6 @@ export function escape(text: string): string {
 }
 
 /** Returns bytes as base64. */
-export function base64({ buffer, byteOffset, length }: Uint8Array): string {
-  return Buffer.from(buffer, byteOffset, length).toString("base64");
+export function base64(bytes: Uint8Array): string {
+  return bytes.toBase64();
 }

@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { isIP } from "node:net";
 import { join } from "node:path";
-import { checkServerIdentity, type ConnectionOptions } from "node:tls";
+import type { ConnectionOptions } from "node:tls";
 import { ConfigurationError, messageOf } from "./failures.ts";
 import type { Settings } from "./settings.ts";
 
@@ -34,9 +34,7 @@ export async function tlsOptionsOf(
     ...isOnly("ssl_min_protocol_version", "1.3") && { minVersion: "TLSv1.3" },
     ...isOnly("ssl_max_protocol_version", "1.2") && { maxVersion: "TLSv1.2" },
     rejectUnauthorized: checksName || root !== undefined,
-    // Older versions of `pg` would have an IP address checked as "localhost".
-    checkServerIdentity: (_, certificate) =>
-      checksName ? checkServerIdentity(host, certificate) : undefined,
+    ...!checksName && { checkServerIdentity: () => undefined },
   };
 }
 

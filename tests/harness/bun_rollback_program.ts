@@ -8,7 +8,8 @@ import { postgres, type PostgresClient } from "@devts/devts/storage/postgres";
 import type { Sql } from "postgres";
 
 async function runJob(client: PostgresClient): Promise<void> {
-  await using node = createNode({ cluster: "test", storage: postgres(client) });
+  const storage = postgres(client, { allowOpenTransaction: true });
+  await using node = createNode({ cluster: "test", storage });
   const mails = node.use("mails", jobs<string, string>());
   mails.work((to) => `sent to ${to}`);
   console.log(await mails.result(await mails.add("ada")));

@@ -1,5 +1,4 @@
 /** An inbox of the relay in PostgreSQL, as statements. */
-import { Buffer } from "node:buffer";
 import type { BackendContext } from "@devts/node/internal";
 import { call, type Database } from "../database.ts";
 import {
@@ -32,8 +31,7 @@ function deliveryIn(value: unknown): ReturnType<typeof DELIVERY> {
 
 /** The inbox of one node. */
 export class PostgresStore implements RelayStore {
-  readonly name: string = Buffer.from(crypto.getRandomValues(new Uint8Array(8)))
-    .toString("hex");
+  readonly name: string = crypto.getRandomValues(new Uint8Array(8)).toHex();
   readonly listen: RelayStore["listen"];
   readonly #database: Database;
   readonly #node: Pick<BackendContext, "cluster" | "id">;
