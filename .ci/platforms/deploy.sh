@@ -8,7 +8,7 @@ stage_deploy() {
     return
   fi
   local PATH=$PATH
-  build_package && from_conda postgres17 postgresql=17 || return
+  build_package && from_conda postgres18 postgresql=18 || return
   from_conda orchestrators docker-compose etcd=3 kubernetes-server=1.34 kubernetes-client=1.34 || return
   # The tests start PostgreSQL as another user.
   chmod a+rx "$scratch"
@@ -16,7 +16,7 @@ stage_deploy() {
   run 2m apt-get update
   DEBIAN_FRONTEND=noninteractive \
     run 5m apt-get install --yes --no-install-recommends --no-upgrade bubblewrap curl iproute2 openssl systemd
-  ORCHESTRATORS_BIN=$scratch/orchestrators/bin POSTGRES_BIN=$scratch/postgres17/bin \
+  ORCHESTRATORS_BIN=$scratch/orchestrators/bin POSTGRES_BIN=$scratch/postgres18/bin \
     NODE_PROGRAM=$scratch/26/bin/node BUN_PROGRAM=$scratch/bun/node_modules/@oven/bun-linux-x64/bin/bun \
     run 30m "${deno[@]}" task test --no-check tests/platforms/deploy_test.ts
 }

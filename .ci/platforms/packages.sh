@@ -12,7 +12,7 @@ stage_packages() {
   if [[ $DEPTH == gate ]]; then
     skipped_runs+=", pnpm, Yarn and the replacement of JSR"
   else
-    run 5m npm install --prefix "$scratch/managers" --ignore-scripts pnpm@12.31.0 @yarnpkg/cli-dist@4.19.0
+    run 5m npm install --prefix "$scratch/managers" --ignore-scripts pnpm@12.32.0 @yarnpkg/cli-dist@4.19.0
     PATH=$scratch/managers/node_modules/.bin:$PATH
     setups+=,pnpm,yarn,jsr
   fi

@@ -22,6 +22,6 @@ body:
     id: setup
     attributes:
       label: Versions and setup
-      placeholder: devts 0.8.0, Node.js 26, three servers on PostgreSQL 17, defaults "1.0"
+      placeholder: devts 0.9.0, Node.js 26, three servers on PostgreSQL 18
     validations:
       required: true

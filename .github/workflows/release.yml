@@ -22,8 +22,8 @@ jobs:
       # JSR and npm accept a release from this repository without a stored token.
       id-token: write
     steps:
-      - uses: actions/checkout@v5
-      - uses: actions/setup-node@v5
+      - uses: actions/checkout@v7
+      - uses: actions/setup-node@v7
         with:
           node-version: 26
       # Whatever can fail comes before the first upload, and JSR comes last: it never takes a version back.

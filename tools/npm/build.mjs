@@ -88,7 +88,7 @@ function notices(files) {
       throw new Error(`Cannot find the licence of ${name}`);
     }
     const text = texts.join("\n\n");
-    owners.set(text, [...owners.get(text) ?? [], `${name} ${version}`]);
+    owners.getOrInsert(text, []).push(`${name} ${version}`);
   }
   return [...owners].map(([text, packages]) =>
     `${packages.join(", ")}\n\n${text}\n`
@@ -104,7 +104,8 @@ const bundle = await rolldown({
   platform: "node",
   // As CommonJS, the library for certificates would keep all its unused code.
   resolve: { mainFields: ["module", "main"] },
-  transform: { target: "node22" },
+  // Pages run this code too, and these browsers lack `using`.
+  transform: { target: ["node26", "chrome126", "firefox126", "safari18"] },
   tsconfig: false,
   plugins: [resolver, dts({ generator, tsconfig: false }), symbols, names],
 });
