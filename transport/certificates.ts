@@ -353,10 +353,7 @@ async function issuerOf(secret: Uint8Array, cluster: string): Promise<Issuer> {
     "sign",
   ]);
   const { x = "" } = await crypto.subtle.exportKey("jwk", open);
-  const key = Uint8Array.from(
-    atob(x.replaceAll("-", "+").replaceAll("_", "/")),
-    (char) => char.charCodeAt(0),
-  );
+  const key = Uint8Array.fromBase64(x, { alphabet: "base64url" });
   return {
     name: authorityName(key),
     keys: { privateKey: open, publicKey: await publicKey(key) },

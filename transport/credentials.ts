@@ -143,7 +143,5 @@ export function hex(value: string | Uint8Array): string {
   const bytes = typeof value === "string"
     ? new TextEncoder().encode(value)
     : value;
-  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join(
-    "",
-  );
+  return bytes.toHex();
 }

@@ -28,8 +28,7 @@ Deno.test("handleUpgrade refuses requests that are not from a node, and all once
   const listener = await serve(ADDRESS);
   const { port } = new URL(listener.address);
   const socket = new WebSocket(`ws://127.0.0.1:${port}`, ["other"]);
-  // Some versions of Node.js 22 do not call `onclose` for it.
-  await new Promise((resolve) => socket.onerror = socket.onclose = resolve);
+  await new Promise((resolve) => socket.onclose = resolve);
   assertEquals(socket.protocol, "");
   const dialled = await websocket().connect(listener.address);
   const accepted = await next(listener);

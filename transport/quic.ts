@@ -284,10 +284,7 @@ class QuicTransport implements Transport {
       return await ports[0].use(connect);
     }
     const from = anyAddressFor(target.hostname);
-    const known = this.#dialling.get(from);
-    const endpoint = known ?? bindTo(from);
-    this.#dialling.set(from, endpoint);
-    return await connect(endpoint);
+    return await connect(this.#dialling.getOrInsertComputed(from, bindTo));
   }
 }
 

@@ -239,7 +239,7 @@ function parse(head: string) {
 async function acceptOf(key: string): Promise<string> {
   const text = new TextEncoder().encode(key + KEY_SUFFIX);
   const hash = await crypto.subtle.digest("SHA-1", text);
-  return btoa(String.fromCharCode(...new Uint8Array(hash)));
+  return new Uint8Array(hash).toBase64();
 }
 
 async function write(conn: TcpConn, text: string): Promise<void> {

@@ -83,7 +83,7 @@ async function steps(): Promise<void> {
           perStep * (cpuOfTree(database.pid) - before[1]),
         "of them in the server": own,
       };
-      if (turn >= 0) turns.set(name, [...turns.get(name) ?? [], figures]);
+      if (turn >= 0) turns.getOrInsert(name, []).push(figures);
     }
   }
   for (const [name, all] of turns) print(name, all);
@@ -102,7 +102,7 @@ async function jobs(): Promise<void> {
         "ms per run": now() - start,
         "µs of CPU per job": 1_000 * (cpu() - before) / count,
       };
-      if (turn >= 0) turns.set(count, [...turns.get(count) ?? [], figures]);
+      if (turn >= 0) turns.getOrInsert(count, []).push(figures);
     }
   }
   for (const [count, all] of turns) print(`${count} jobs`, all);
@@ -174,9 +174,8 @@ async function kill(): Promise<void> {
     await balanced(...servers);
     await servers[1].ask("long", { runs: 500, file });
     while ((await read()).length < 500) await pause(50);
-    const lost = (await read()).filter(([pid]) =>
-      pid === servers[0].pid
-    ).length;
+    const lost =
+      (await read()).filter(([pid]) => pid === servers[0].pid).length;
     const killed = now();
     await servers[0].kill();
     while ((await read()).length < 500 + lost) await pause(50);

@@ -376,7 +376,7 @@ class PubSub implements StreamPublisher, StreamSubscriber {
   }
 
   #call(callback: (message: string) => unknown, message: string): void {
-    (async () => await callback(message))()
+    Promise.try(callback, message)
       .catch((error) => this.#report(error, "a subscriber failed"));
   }
 

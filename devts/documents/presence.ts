@@ -140,8 +140,7 @@ export class Presence {
     this.#entries.set(id, entry);
     this.#length += json?.length ?? 0;
     if (!source) return;
-    const own = this.#bySource.get(source) ?? new Set();
-    this.#bySource.set(source, own.add(entry));
+    this.#bySource.getOrInsertComputed(source, () => new Set()).add(entry);
   }
 
   #delete(entry: Entry): void {

@@ -19,7 +19,7 @@ export function relaySuite(factory: RouterFactory, links: Pairs): Suite {
       const expected = new Map<string, string[]>();
       const expect = (from: NodeId, to: NodeId, content: string): void => {
         const pair = `${from} to ${to}`;
-        expected.set(pair, [...expected.get(pair) ?? [], content]);
+        expected.getOrInsert(pair, []).push(content);
       };
       for (let i = 0; i < 200; i++) {
         for (const node of network.nodes) {
@@ -38,7 +38,7 @@ export function relaySuite(factory: RouterFactory, links: Pairs): Suite {
         for (const { from, payload } of delivered) {
           const pair = `${from} to ${id}`;
           const content = new TextDecoder().decode(payload);
-          seen.set(pair, [...seen.get(pair) ?? [], content]);
+          seen.getOrInsert(pair, []).push(content);
         }
       }
       for (const [pair, contents] of expected) {
