@@ -13,8 +13,6 @@ export interface Scan extends PageCursor {
   readonly by: "number" | "first";
   readonly isReversed: boolean;
   readonly limit: number;
-  /** `true` if the page may be empty, with a cursor that has skipped a part of the offset. */
-  readonly isStepwise: boolean;
   readonly matches: (entry: Entry) => boolean;
 }
 
@@ -27,13 +25,12 @@ export interface Scanned {
 
 /** Returns the scan for a page of `list`. */
 export function pageScan(query: PageQuery): Scan {
-  const { filter, after, offset, limit, newestFirst, isStepwise } = query;
+  const { filter, after, offset, limit, newestFirst } = query;
   return {
     ...scanOf(filter, after),
     offset,
     limit,
     isReversed: newestFirst,
-    isStepwise: isStepwise === true,
   };
 }
 
@@ -64,7 +61,6 @@ export function scanOf(
     after,
     offset: 0,
     limit,
-    isStepwise: false,
     matches: () => true,
   };
 }

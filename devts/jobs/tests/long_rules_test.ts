@@ -493,7 +493,7 @@ const RULES: Readonly<
       assert(await timeOf(scene, queue.counts()) < 15);
       assertEquals(await wait(page), ["a850", "a851"]);
     },
-    { file: "lists.ts", code: "scan.isStepwise &&", fault: "false &&" },
+    { file: "lists.ts", code: "offset > 0 && !isEnd", fault: "false" },
   ],
 };
 

@@ -5,7 +5,8 @@ import { KeyedObject, type Remote } from "@devts/node/objects";
 import { singleObject } from "@devts/node/objects/factories/internal";
 import type { Mutation } from "../../../tests/harness/_mutant.ts";
 import { jobsWith } from "../jobs.ts";
-import type { NewJob, Task } from "../messages.ts";
+import { tasksIn } from "../groups.ts";
+import type { Group, NewJob, Task } from "../messages.ts";
 import { Packs } from "../owner/packs/packs.ts";
 import { SIZES, type Sizes } from "../owner/sizes.ts";
 import { JOB, PACK } from "../rows.ts";
@@ -27,9 +28,9 @@ class Careless extends KeyedObject {
   exchange(
     _worker: string,
     _outcomes: object[],
-    _room: number,
     _demand: object,
-  ): Task[] {
+    _results: [],
+  ): Group<Task>[] {
     return [];
   }
 }
@@ -52,9 +53,11 @@ async function start(
   length: number,
   sizes = LONG,
 ): Promise<Scene> {
-  const cluster = new DatabaseCluster({ jobsWith: create, sizes }, {}, {
-    wallClock: () => Date.UTC(2030, 0, 1),
-  });
+  const cluster = new DatabaseCluster(
+    { jobsWith: create, sizes },
+    {},
+    { wallClock: () => Date.UTC(2030, 0, 1) },
+  );
   const wait = <T>(promise: Promise<T>): Promise<T> =>
     cluster.clock.settle(promise);
   await cluster.startServer();
@@ -179,7 +182,7 @@ const RULES: Readonly<
     async (start) => {
       const { cluster, queue, wait, careless } = await start(200);
       const { owner } = await careless();
-      await wait(owner.exchange(WORKER, [], 0, { capacity: 2 }));
+      await wait(owner.exchange(WORKER, [], { capacity: 2 }, []));
       await cluster.failOver();
       assertEquals((await wait(queue.counts())).running, 2);
     },
@@ -189,12 +192,15 @@ const RULES: Readonly<
     async (start) => {
       const { wait, rows, careless } = await start(200);
       const { owner } = await careless();
-      const tasks = await wait(owner.exchange(WORKER, [], 0, { capacity: 2 }));
-      for (const { id, added, data } of tasks) {
+      const tasks = await wait(owner.exchange(WORKER, [], { capacity: 2 }, []));
+      for (const { id, added, data } of tasksIn(tasks)) {
         await wait(
-          owner.exchange(WORKER, [{ id, added, result: data }], 0, {
-            capacity: 0,
-          }),
+          owner.exchange(
+            WORKER,
+            [{ id, added, result: data }],
+            { capacity: 0 },
+            [],
+          ),
         );
       }
       assertEquals([rows(JOB), rows("x/done/")], [0, 2]);

@@ -5,7 +5,6 @@
  * - In the end, the storage has these values, and no others.
  */
 import { assert, assertEquals } from "@std/assert";
-import { MAX_DELAY } from "../../work/attempts/checks.ts";
 import {
   type Encoded,
   encodeRecords,
@@ -57,7 +56,7 @@ export class Follower {
 
   /** Reads a page. Resolves to true if that was the last one. */
   async read(world: HeadWorld): Promise<boolean> {
-    const page = await world.call((head) => head.read(...this.cursor));
+    const page = await world.call((head) => head.read(...this.cursor, "a"));
     if (!page) return false;
     assertEquals(page.gapEnd, null, "messages are lost");
     if (page.before === null) {
@@ -96,8 +95,8 @@ export class CompactWorld extends HeadWorld {
   }
 
   /** Does what a node with `compact` does at its start. */
-  configure(limits: RetentionRules = {}): Promise<string[] | undefined> {
-    const rules = { maxAge: MAX_DELAY, compact: { maxAge: AGE, ...limits } };
+  configure(limits: RetentionRules = {}): Promise<void> {
+    const rules = { maxAge: AGE, ...limits, compact: true };
     return this.clock.settle(this.call((head) => head.configure(rules, "a")));
   }
 

@@ -12,6 +12,16 @@ import { type HeadParts, HeadWorld, partOf } from "./_log_simulation.ts";
 
 type Fields = Pick<Report, "turn"> & Partial<Report>;
 
+/** The fields of a report whose handlers have neither published, nor used `once`, nor been stopped. */
+export const QUIET = {
+  node: "a",
+  commits: [],
+  published: [],
+  begun: [],
+  stopped: [],
+  isAborting: false,
+} satisfies Partial<Report>;
+
 /** The session in the last answer of a head. */
 const sessions = new WeakMap<HeadWorld, number>();
 
@@ -34,7 +44,7 @@ export function exchange(
       ...{ consumer: "index", from: "start", worker: "a/1", isNew: false },
       ...{ done: [], failed: [], held: [], want: 10, slots: 10, lease: 30_000 },
       ...{ fence: 2_000, isBlocking: false, session: sessions.get(world) ?? 0 },
-      isAborting: false,
+      ...QUIET,
       ...fields,
     })
   ));

@@ -7,6 +7,7 @@ import { assert, assertEquals } from "@std/assert";
 import { type Failure, readTasks, type Task } from "../messages.ts";
 import type { Head } from "../owner/head.ts";
 import { type HeadParts, HeadWorld, partOf } from "./_log_simulation.ts";
+import { QUIET } from "./_reports.ts";
 
 const MESSAGES = 3_000;
 const KEYS = 12;
@@ -73,7 +74,7 @@ export async function runWindow(parts: HeadParts, seed: number): Promise<void> {
           ...{ consumer: "index", from: "start", worker, turn, isNew: false },
           ...{ done, failed, held: [], want: 1 + pick(60), slots: 1 + pick(4) },
           ...{ lease: 600_000, fence: 2_000, isBlocking: false, session },
-          isAborting: false,
+          ...QUIET,
         })
       );
       if (hadMoved !== hasMoved) continue;

@@ -51,7 +51,7 @@ export async function readList(
     offset = Math.max(0, offset - waiting.length);
     isEnd = page.end === null;
     after = page.end;
-    if (scan.isStepwise && offset > 0 && !isEnd) {
+    if (offset > 0 && !isEnd) {
       return { ids: [], next: { after, offset } };
     }
   }
