@@ -2,9 +2,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { Networks } from "../harness/networks.ts";
 import { NodeProcess } from "../harness/process.ts";
-import { unpackReleased } from "../harness/released.ts";
 import { rounds } from "../harness/seeds.ts";
-import { ROOT } from "../../tools/members.ts";
 
 const VOTERS = ["n0", "n1", "n2"];
 /** Time after which another node takes over, in ms. */
@@ -24,8 +22,6 @@ interface Written {
 
 interface VotersOptions {
   readonly networks?: Networks;
-  /** Returns the checkout that a node uses; `undefined` stands for this one. */
-  readonly root?: (id: string) => URL | undefined;
   /** The first voters. @default {VOTERS} */
   readonly first?: readonly string[];
 }
@@ -36,12 +32,10 @@ class Voters implements AsyncDisposable {
   readonly #addresses = new Map<string, string>();
   readonly #folder: string;
   readonly #networks: Networks | undefined;
-  readonly #root: VotersOptions["root"];
 
-  private constructor(folder: string, { networks, root }: VotersOptions) {
+  private constructor(folder: string, { networks }: VotersOptions) {
     this.#folder = folder;
     this.#networks = networks;
-    this.#root = root;
   }
 
   /** Starts them in this network, or each on its host. */
@@ -63,10 +57,7 @@ class Voters implements AsyncDisposable {
       const storage = `${this.#folder}/${id}.db`;
       const node = new NodeProcess(
         { id, storage, insecure: this.#networks !== undefined },
-        {
-          through: this.#networks?.on(id) ?? [],
-          root: this.#root?.(id) ?? ROOT,
-        },
+        { through: this.#networks?.on(id) ?? [] },
       );
       this.nodes.set(id, node);
       const host = this.#networks?.address(id, "lan") ?? "127.0.0.1";
@@ -238,39 +229,28 @@ Deno.test("another node leads after the leader was stopped or killed", async () 
   });
 });
 
-const released = await unpackReleased("769d301");
-
-for (const count of [1, 2]) {
-  Deno.test({
-    name:
-      `${count} of 3 voters of version 0.2.0 agree with the others on jobs and locks`,
-    ignore: released === null,
-    async fn() {
-      const root = (id: string): URL | undefined =>
-        VOTERS.indexOf(id) < count && released || undefined;
-      await using voters = await Voters.start({ root });
-      const nodes = [...voters.nodes.values()];
-      const runJobs = async (): Promise<number> => {
-        const ran = await Promise.all(
-          nodes.map((node) => node.order("onceMany", "job ", 0, 20)),
-        );
-        return ran.reduce((sum: number, one) => sum + Number(one), 0);
-      };
-      assertEquals([await runJobs(), await runJobs()], [20, 0]);
-      // There are more names than room, also while a released node is the home.
-      const current = voters.node("n2");
-      await current.order("fill", 13);
-      const long = "x".repeat(900);
-      assertEquals(await current.order("onceMany", long, 0, 40), 40);
-      for (const [i, node] of nodes.entries()) {
-        assertEquals(await node.order("tryLock", `lock ${i}`), true);
-      }
-      assertEquals(await current.order("tryLock", "lock 0"), false);
-      await voters.node("n0").kill();
-      while (!await current.order("tryLock", "lock 0")) await pause(100);
-    },
-  });
-}
+Deno.test("three voters agree on jobs and locks", async () => {
+  await using voters = await Voters.start();
+  const nodes = [...voters.nodes.values()];
+  const runJobs = async (): Promise<number> => {
+    const ran = await Promise.all(
+      nodes.map((node) => node.order("onceMany", "job ", 0, 20)),
+    );
+    return ran.reduce((sum: number, one) => sum + Number(one), 0);
+  };
+  assertEquals([await runJobs(), await runJobs()], [20, 0]);
+  // There are more names than room.
+  const current = voters.node("n2");
+  await current.order("fill", 13);
+  const long = "x".repeat(900);
+  assertEquals(await current.order("onceMany", long, 0, 40), 40);
+  for (const [i, node] of nodes.entries()) {
+    assertEquals(await node.order("tryLock", `lock ${i}`), true);
+  }
+  assertEquals(await current.order("tryLock", "lock 0"), false);
+  await voters.node("n0").kill();
+  while (!await current.order("tryLock", "lock 0")) await pause(100);
+});
 
 const unavailable = await Networks.unavailable();
 

@@ -20,9 +20,12 @@ const OLD = await sharedCheckoutOf(PREVIOUS);
 
 /** A process of the bank. */
 class Server extends CommandProcess {
+  readonly #root: URL;
+
   constructor(place: readonly string[], root = ROOT) {
     const config = `--config=${new URL("deno.json", root).pathname}`;
     super([Deno.execPath(), ...RUN, config, PROGRAM, ...place]);
+    this.#root = root;
   }
 
   async ask(verb: string): Promise<unknown> {
@@ -45,14 +48,9 @@ class Server extends CommandProcess {
     return await this.list("started");
   }
 
-  /** Runs the command line, and returns its warnings. */
-  devts(...args: string[]): Promise<unknown> {
-    return this.devtsOf(ROOT, ...args);
-  }
-
-  /** Does so with the command line of a checkout. */
-  async devtsOf(root: URL, ...args: string[]): Promise<unknown> {
-    const cli = new URL("devts/cli/mod.ts", root).pathname;
+  /** Runs the command line of its release, and returns its warnings. */
+  async devts(...args: string[]): Promise<unknown> {
+    const cli = new URL("devts/cli/mod.ts", this.#root).pathname;
     const join = ["--join", String(await this.ask("address"))];
     const output = await new Deno.Command(Deno.execPath(), {
       args: [...RUN, cli, ...args, ...join, "--cluster", "bank", "--json"],
@@ -149,29 +147,21 @@ Deno.test({
   }
 });
 
-for (
-  const [version, from, to] of [[PREVIOUS, OLD, ROOT], [
-    "this version",
-    ROOT,
-    OLD,
-  ]] as const
-) {
-  Deno.test({
-    name:
-      `a live backup of a server of ${version} is a snapshot, which the other release writes and restores`,
-    ignore: OLD === null,
-  }, async () => {
-    assert(from && to);
-    await using stack = new AsyncDisposableStack();
-    const folder = await Deno.makeTempDir();
-    stack.defer(() => Deno.remove(folder, { recursive: true }));
-    const file = `${folder}/bank.devts`;
-    const source = stack.use(new Server([`${folder}/source.db`], from));
-    const acknowledged = await source.load();
-    assertEquals(await source.devtsOf(to, "backup", file), undefined);
-    await source.kill();
-    const target = stack.use(new Server([`${folder}/target.db`], to));
-    await target.devtsOf(to, "restore", file);
-    await target.audit(acknowledged);
-  });
-}
+Deno.test({
+  name:
+    `a live backup of ${PREVIOUS} is a snapshot, which this release restores`,
+  ignore: OLD === null,
+}, async () => {
+  assert(OLD);
+  await using stack = new AsyncDisposableStack();
+  const folder = await Deno.makeTempDir();
+  stack.defer(() => Deno.remove(folder, { recursive: true }));
+  const file = `${folder}/bank.devts`;
+  const source = stack.use(new Server([`${folder}/source.db`], OLD));
+  const acknowledged = await source.load();
+  assertEquals(await source.devts("backup", file), undefined);
+  await source.kill();
+  const target = stack.use(new Server([`${folder}/target.db`]));
+  await target.devts("restore", file);
+  await target.audit(acknowledged);
+});

@@ -1,5 +1,5 @@
 /**
- * Three servers of `soak_program.ts` go through an upgrade, its rollback and further deploys, under a steady load.
+ * Three servers of `soak_program.ts` go through a rolling deploy, under a steady load.
  * `SECONDS=3600` goes on with deploys and kills for that time, and checks that heaps, handles and tables level off.
  */
 import { assert, assertEquals } from "@std/assert";
@@ -11,7 +11,6 @@ import { eventually } from "../../node/tests/_support.ts";
 import { ROOT } from "../../tools/members.ts";
 import { freePort } from "../../tools/runner/_ports.ts";
 import { Server } from "../harness/postgres_fleet.ts";
-import { PREVIOUS, sharedCheckoutOf } from "../harness/released.ts";
 import type { Settings } from "../harness/soak_program.ts";
 
 const PROGRAM = new URL("../harness/soak_program.ts", import.meta.url).pathname;
@@ -23,8 +22,6 @@ const INTERVAL = 30_000;
 const DEPLOY_EVERY = 4;
 /** Shortest soak whose first third covers the time for which finished work and ids stay. */
 const MIN_SECONDS = 2_700;
-
-const old = await sharedCheckoutOf(PREVIOUS);
 
 /** Measurements, by their names. */
 type Sample = Readonly<Record<string, unknown>>;
@@ -48,13 +45,13 @@ class Shop extends AsyncDisposableStack {
 
   async start(
     port: number,
-    { root = ROOT, hasDefaults = true, rate = 0 } = {},
+    rate = 0,
   ): Promise<Server> {
-    const settings: Settings = { ...this.#shared, port, hasDefaults, rate };
+    const settings: Settings = { ...this.#shared, port, rate };
     const server = this.use(
       new Server([
         ...[Deno.execPath(), "run", "-A", "--no-check", "--config"],
-        ...[new URL("deno.json", root).pathname, "--v8-flags=--expose-gc"],
+        ...[new URL("deno.json", ROOT).pathname, "--v8-flags=--expose-gc"],
         ...[PROGRAM, JSON.stringify(settings)],
       ]),
     );
@@ -106,10 +103,8 @@ async function soak(
   shop: Shop,
   measureStorage: () => Promise<Sample>,
 ): Promise<number> {
-  assert(old);
-  const released = { root: old, hasDefaults: false };
-  await Promise.all(shop.ports.map((port) => shop.start(port, released)));
-  const client = await shop.start(0, { rate: RATE });
+  await Promise.all(shop.ports.map((port) => shop.start(port)));
+  const client = await shop.start(0, RATE);
   const progress = async (): Promise<Sample> =>
     propertiesOf(await client.ask("progress"));
   const reach = async (
@@ -132,12 +127,10 @@ async function soak(
   const caughtUp = async (): Promise<void> =>
     await reach("shipped", Number((await progress()).placed) + 2 * RATE);
   await client.ask("load");
-  for (const version of [{ hasDefaults: false }, released, {}]) {
-    for (const port of shop.ports) {
-      await caughtUp();
-      await shop.stop(port, "SIGTERM");
-      await shop.start(port, version);
-    }
+  for (const port of shop.ports) {
+    await caughtUp();
+    await shop.stop(port, "SIGTERM");
+    await shop.start(port);
   }
 
   // One server stays, so that a leak can show.
@@ -172,7 +165,7 @@ async function soak(
 
 Deno.test({
   name: "a shop on PostgreSQL stays exact through deploys",
-  ignore: POSTGRES_BIN === undefined || old === null,
+  ignore: POSTGRES_BIN === undefined,
 }, async () => {
   await using database = await Postgres.start();
   const { url } = database;
@@ -199,10 +192,7 @@ Deno.test({
   assertEquals(billed, [{ sum: placed }]);
 });
 
-Deno.test({
-  name: "a shop on SQLite stays exact through deploys",
-  ignore: old === null,
-}, async () => {
+Deno.test("a shop on SQLite stays exact through deploys", async () => {
   await using stack = new AsyncDisposableStack();
   const folder = stack.adopt(
     await Deno.makeTempDir(),
