@@ -161,7 +161,7 @@ Deno.test("the log says once that a job has failed, at its last run", async () =
 });
 
 Deno.test("result() of jobs() resolves after the queue had rested for minutes", async () => {
-  const cluster = await Cluster.start(jobs, "Ax");
+  const cluster = await Cluster.start("Ax");
   const { clock } = cluster;
   cluster.work("x", 10);
   let result = "";
@@ -468,17 +468,18 @@ Deno.test("calls of BullMQ in plain JavaScript lead to those of jobs()", () =>
         "the state is one of waiting, running, done, failed, ready, delayed, cancelled, not",
       );
     }
-    const named = ["welcome", { id: "u7" }, { attempts: 5 }];
-    await assertRejects(
-      () => Reflect.apply(queue.add, queue, named),
-      TypeError,
-      "add(data, options) takes no name",
-    );
+    for (const others of [[{ id: "u7" }, { attempts: 5 }], [{ to: "ada" }]]) {
+      await assertRejects(
+        () => Reflect.apply(queue.add, queue, ["welcome", ...others]),
+        TypeError,
+        "add(data, options) takes no name",
+      );
+    }
     assertEquals((await queue.counts()).waiting, 0);
   }));
 
 Deno.test("schedule() waits for servers that start a minute later", async () => {
-  const cluster = await Cluster.start(jobs, "ABC");
+  const cluster = await Cluster.start("ABC");
   const { clock } = cluster;
   cluster.crash("BC");
   let isStored = false;

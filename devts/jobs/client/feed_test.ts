@@ -5,7 +5,7 @@ import {
   assertLessOrEqual,
   assertRejects,
 } from "@std/assert";
-import { JobError, type JobInput, jobs } from "../mod.ts";
+import { JobError, type JobInput } from "../mod.ts";
 import { Cluster } from "../tests/_cluster.ts";
 
 /** A cursor that counts what was read from it. */
@@ -42,7 +42,7 @@ async function waiting(cluster: Cluster): Promise<number> {
 }
 
 Deno.test("addMany adds the jobs of an async iterable in order, and reads at most two batches ahead", async () => {
-  const cluster = await Cluster.start(jobs, "Ab");
+  const cluster = await Cluster.start("Ab");
   const source = new Source(4_500);
   cluster.delay(200);
   const added = cluster.queue("b").addMany(source);
@@ -61,7 +61,7 @@ Deno.test("addMany adds the jobs of an async iterable in order, and reads at mos
 });
 
 Deno.test("large jobs of an async iterable fill a batch sooner", async () => {
-  const cluster = await Cluster.start(jobs, "A");
+  const cluster = await Cluster.start("A");
   const source = new Source(12, () => ({ data: "x".repeat(200_000) }));
   assertEquals(
     await cluster.clock.settle(cluster.queue("A").addMany(source)),
@@ -71,7 +71,7 @@ Deno.test("large jobs of an async iterable fill a batch sooner", async () => {
 });
 
 Deno.test("the jobs of a slow source do not wait for a full batch", async () => {
-  const cluster = await Cluster.start(jobs, "A");
+  const cluster = await Cluster.start("A");
   const more = Promise.withResolvers<JobInput<string>>();
   const added = cluster.queue("A").addMany(
     new Source(3, (at) => at < 2 ? { data: "" } : more.promise),
@@ -79,14 +79,14 @@ Deno.test("the jobs of a slow source do not wait for a full batch", async () => 
   await cluster.clock.pass(500);
   assertEquals(await waiting(cluster), 2);
   more.resolve({ data: "" });
-  assertEquals([await cluster.clock.settle(added), await waiting(cluster)], [
-    3,
-    3,
-  ]);
+  assertEquals(
+    [await cluster.clock.settle(added), await waiting(cluster)],
+    [3, 3],
+  );
 });
 
 Deno.test("if the source throws or an item is invalid, all earlier jobs are added", async () => {
-  const cluster = await Cluster.start(jobs, "A");
+  const cluster = await Cluster.start("A");
   const broken = new Error("the cursor broke");
   const throwing = new Source(
     2_000,
@@ -105,22 +105,21 @@ Deno.test("if the source throws or an item is invalid, all earlier jobs are adde
 });
 
 Deno.test("a full queue closes the source, and says how many jobs it has taken", async () => {
-  const cluster = await Cluster.start(jobs, "A", { maxJobs: 2_500 });
+  const cluster = await Cluster.start("A", { maxJobs: 2_500 });
   const source = new Source(Infinity);
   const error = await assertRejects(
     () => cluster.clock.settle(cluster.queue("A").addMany(source)),
     JobError,
     "the first 2000 jobs were added",
   );
-  assertEquals([error.id, source.isClosed, await waiting(cluster)], [
-    "2000",
-    true,
-    2_000,
-  ]);
+  assertEquals(
+    [error.id, source.isClosed, await waiting(cluster)],
+    ["2000", true, 2_000],
+  );
 });
 
 Deno.test("a failure is reported although the source is silent", async () => {
-  const cluster = await Cluster.start(jobs, "A", { maxJobs: 1 });
+  const cluster = await Cluster.start("A", { maxJobs: 1 });
   const source = new Source(
     3,
     (at) => at < 2 ? { data: "" } : new Promise(() => {}),
@@ -133,7 +132,7 @@ Deno.test("a failure is reported although the source is silent", async () => {
 });
 
 Deno.test("an endless generator is read on demand, and closed once the queue is full", async () => {
-  const cluster = await Cluster.start(jobs, "A", { maxJobs: 1_000 });
+  const cluster = await Cluster.start("A", { maxJobs: 1_000 });
   for (
     const [data, most] of [["", 100_001], ["x".repeat(2 ** 19), 128]] as const
   ) {
@@ -158,7 +157,7 @@ Deno.test("an endless generator is read on demand, and closed once the queue is 
 });
 
 Deno.test("a large generator resolves to its ids, and adds all jobs in order", async () => {
-  const cluster = await Cluster.start(jobs, "A");
+  const cluster = await Cluster.start("A");
   const ids = Array.from({ length: 140 }, (_, at) => `${at}`);
   const data = "x".repeat(2 ** 19);
   const queue = cluster.queue("A");
@@ -169,7 +168,7 @@ Deno.test("a large generator resolves to its ids, and adds all jobs in order", a
 });
 
 Deno.test("a smaller iterable is read and checked before any job is added", async () => {
-  const cluster = await Cluster.start(jobs, "A");
+  const cluster = await Cluster.start("A");
   const queue = cluster.queue("A");
   const inputs = Array.from({ length: 2_500 }, () => ({ data: "" }));
   const invalid = [...inputs, { data: "", id: "" }].values();

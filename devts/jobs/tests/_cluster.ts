@@ -9,7 +9,9 @@ import {
 import { simulatedParts } from "@devts/node/testing";
 import { type VirtualMachine, VirtualNetwork } from "@devts/routing/testing";
 import { Log } from "../../../node/tests/_support.ts";
-import type { Jobs, jobs, JobsOptions } from "../mod.ts";
+import type { QueueParts } from "../jobs.ts";
+import type { Jobs, JobsOptions } from "../mod.ts";
+import { mountQueue, REAL } from "./_defined.ts";
 
 /** The attempts on a node: the times at which they start and finish, in ms. */
 export interface Runs {
@@ -37,11 +39,11 @@ export class Cluster {
   readonly #nodes = new Map<string, Node>();
   readonly #logs = new Map<string, Log>();
 
-  /** Starts the nodes with the code under test. Upper-case ones are hosts. */
+  /** Starts the nodes. Upper-case ones are hosts. `parts` is the code under test. */
   static async start(
-    create: typeof jobs,
     ids: string,
     rules: JobsOptions = {},
+    parts: QueueParts = REAL,
   ): Promise<Cluster> {
     const cluster = new Cluster();
     const registers = memoryRegisters();
@@ -65,7 +67,7 @@ export class Cluster {
         copies,
         ...storage && { storage },
       };
-      cluster.#queues.set(id, node.use("queue", create(options)));
+      cluster.#queues.set(id, mountQueue(node, parts, options));
     };
     for (const id of ids) cluster.#network.machine(id, { start });
     await cluster.clock.passUntil(() =>

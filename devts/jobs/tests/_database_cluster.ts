@@ -9,9 +9,10 @@ import { Log } from "../../../node/tests/_support.ts";
 import { MemoryFile } from "../../backup/_memory_file.ts";
 import { backupWith } from "../../backup/backup.ts";
 import { restoreWith } from "../../backup/restore.ts";
-import { jobsWith } from "../jobs.ts";
+import { jobsWith, type QueueParts } from "../jobs.ts";
 import type { Sizes } from "../owner/sizes.ts";
 import type { Jobs, JobsOptions } from "../types.ts";
+import { mountQueue } from "./_defined.ts";
 
 const PARTITION = "queue/jobs 0";
 
@@ -39,12 +40,6 @@ export function isLong({ contents }: MemoryDatabase): boolean {
     true;
 }
 
-/** The code under test. */
-export interface QueueParts {
-  readonly jobsWith: typeof jobsWith;
-  readonly sizes: Sizes;
-}
-
 /** A node that runs. */
 interface Member {
   readonly node: Node;
@@ -52,6 +47,8 @@ interface Member {
   readonly queue: Jobs<string, string>;
   crash(): void;
 }
+
+type Started<T> = Omit<Member, "queue"> & { readonly feature: T };
 
 /** Servers, which own the queue, and clients, which only call it. */
 export class DatabaseCluster {
@@ -171,20 +168,26 @@ export class DatabaseCluster {
   }
 
   async #start(isCallOnly: boolean, options: JobsOptions): Promise<Member> {
-    const { jobsWith, sizes } = this.#parts;
-    const { feature: queue, ...member } = await this.startWith(
+    const { feature: queue, ...member } = await this.#startNode(
       isCallOnly,
-      jobsWith<string, string>(options, sizes),
+      (node) => mountQueue(node, this.#parts, options),
     );
     await this.clock.settle(queue.counts());
     return { ...member, queue };
   }
 
   /** Starts a node with any behaviour under the name of the queue. */
-  async startWith<T>(
+  startWith<T>(
     isCallOnly: boolean,
     behaviour: Behaviour<T>,
-  ): Promise<Omit<Member, "queue"> & { readonly feature: T }> {
+  ): Promise<Started<T>> {
+    return this.#startNode(isCallOnly, (node) => node.use("queue", behaviour));
+  }
+
+  async #startNode<T>(
+    isCallOnly: boolean,
+    use: (node: Node) => T,
+  ): Promise<Started<T>> {
     const id = `n${++this.#started}`;
     const { clock, database } = this;
     const storage = databaseStorage(
@@ -206,7 +209,7 @@ export class DatabaseCluster {
         ),
     });
     const node = await clock.settle(made.promise);
-    const feature = node.use("queue", behaviour);
+    const feature = use(node);
     const { codec } = simulatedParts(machine);
     await clock.settle(node.start({ listen: `virtual://${id}` }));
     return { node, codec, feature, crash: () => machine.crash() };

@@ -17,6 +17,8 @@ export interface ModelRules {
   readonly ratePerGroup?: Rate;
   readonly attempts: number;
   readonly backoff: number;
+  /** The model predicts the exact time of each retry. */
+  readonly backoffJitter: 0;
   readonly keep: number;
   readonly keepFailed: number;
 }

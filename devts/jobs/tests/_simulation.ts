@@ -6,7 +6,8 @@
  */
 import { assert, assertEquals } from "@std/assert";
 import { seededRandom } from "@devts/routing/testing";
-import { DatabaseCluster, type QueueParts } from "./_database_cluster.ts";
+import type { QueueParts } from "../jobs.ts";
+import { DatabaseCluster } from "./_database_cluster.ts";
 import { FILTERS } from "../options.ts";
 import { readEntry } from "../owner/entry.ts";
 import { TOTALS, totalsOf } from "../owner/index_rows.ts";
@@ -87,6 +88,7 @@ class World {
       fair: this.#hasGroups,
       attempts: 2,
       backoff: 3_000,
+      backoffJitter: 0,
       keep: 5_500,
       keepFailed: 19_500,
     };
@@ -286,9 +288,11 @@ class World {
   async #change(): Promise<void> {
     const id = this.#anyId();
     const method = this.#pick(["cancel", "remove", "retry", "update"] as const);
-    const changes = this.#pick([{ delay: 0 }, { delay: 4_000 }, {
-      priority: 2,
-    }]);
+    const changes = this.#pick([
+      { delay: 0 },
+      { delay: 4_000 },
+      { priority: 2 },
+    ]);
     this.steps.push(`${method} ${id} ${JSON.stringify(changes)}`);
     const [actual, expected] = method === "update"
       ? [this.#queue.update(id, changes), this.model.update(id, changes)]

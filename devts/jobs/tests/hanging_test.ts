@@ -1,12 +1,11 @@
 /** Handlers that never return. */
 import { assertEquals, assertMatch } from "@std/assert";
-import { jobs } from "../mod.ts";
 import { Cluster } from "./_cluster.ts";
 
 const MINUTE = 60_000;
 
 Deno.test("the log names a job that has neither a time limit nor progress", async () => {
-  const cluster = await Cluster.start(jobs, "A");
+  const cluster = await Cluster.start("A", { runTimeout: Infinity });
   const [queue, { clock }] = [cluster.queue("A"), cluster];
   let report = (): void => {};
   queue.work((_, { id, progress }) => {

@@ -10,7 +10,7 @@ import { jobsWith } from "../jobs.ts";
 import { JobError, jobs } from "../mod.ts";
 import { SIZES } from "../owner/sizes.ts";
 import { Cluster } from "./_cluster.ts";
-import { DatabaseCluster, TINY, tinyJobs } from "./_database_cluster.ts";
+import { DatabaseCluster, TINY } from "./_database_cluster.ts";
 
 const HOUR = 3_600_000;
 
@@ -19,7 +19,7 @@ function manyOf<T>(length: number, options: T): ({ data: string } & T)[] {
 }
 
 Deno.test("with default options, a single replica takes more than 100,000 jobs", async () => {
-  const cluster = await Cluster.start(jobs, "A");
+  const cluster = await Cluster.start("A");
   const queue = cluster.queue("A");
   const ids = await cluster.clock.settle(queue.addMany(manyOf(101_000, {})));
   assertEquals((await cluster.clock.settle(queue.counts())).waiting, 101_000);
@@ -36,7 +36,7 @@ Deno.test("a full queue names its limit, and on three replicas the way out", asy
       /must fit into memory, as it has replicas on 3 servers; use postgres\(\)/,
   };
   for (const [ids, reason] of Object.entries(reasons)) {
-    const cluster = await Cluster.start(jobs, ids, { maxJobs: 2 });
+    const cluster = await Cluster.start(ids, { maxJobs: 2 });
     const added = cluster.queue("A").addMany(manyOf(3, {}));
     const { message } = await assertRejects(
       () => cluster.clock.settle(added),
@@ -47,9 +47,10 @@ Deno.test("a full queue names its limit, and on three replicas the way out", asy
 });
 
 Deno.test("maxJobs also limits a long queue: its open jobs, and the finished ones that it keeps", async () => {
-  const cluster = new DatabaseCluster({ jobsWith, sizes: TINY }, {
-    maxJobs: 30,
-  });
+  const cluster = new DatabaseCluster(
+    { jobsWith, sizes: TINY },
+    { maxJobs: 30 },
+  );
   const { clock } = cluster;
   const { queue } = await cluster.startServer();
   const first = await clock.settle(queue.addMany(manyOf(30, {})));
@@ -64,17 +65,18 @@ Deno.test("maxJobs also limits a long queue: its open jobs, and the finished one
 });
 
 for (
-  const [name, create, ids] of [
-    ["three replicas", jobs, "ABCw"],
-    ["a long queue", tinyJobs, "Aw"],
+  const [name, sizes, ids] of [
+    ["three replicas", SIZES, "ABCw"],
+    ["a long queue", TINY, "Aw"],
   ] as const
 ) {
   Deno.test(`ratePerKey holds across a failover, and delays no other job, on ${name}`, async () => {
     const ratePerKey = { limit: 5, window: 20_000 };
-    const cluster = await Cluster.start(create, ids, {
-      ratePerKey,
-      perKey: 2,
-    });
+    const cluster = await Cluster.start(
+      ids,
+      { ratePerKey, perKey: 2 },
+      { jobsWith, sizes },
+    );
     const { clock } = cluster;
     const queue = cluster.queue("w");
     const starts: Record<string, number[]> = { big: [], small: [], "": [] };

@@ -5,12 +5,14 @@ import {
   assertMatch,
   assertRejects,
   assertStringIncludes,
+  assertThrows,
 } from "@std/assert";
+import { define, mount } from "../../define/mod.ts";
 import { Cluster } from "./_cluster.ts";
-import { JobError, jobs, type JobsOptions } from "../mod.ts";
+import { JobError, type JobsOptions } from "../mod.ts";
 
 async function start(options: JobsOptions = {}, ids = "Aw") {
-  const cluster = await Cluster.start(jobs, ids, options);
+  const cluster = await Cluster.start(ids, options);
   const { clock } = cluster;
   const queue = cluster.queue(ids.at(-1) ?? "");
   const wait = <T>(promise: Promise<T>): Promise<T> => clock.settle(promise);
@@ -110,10 +112,11 @@ Deno.test("a slow commit does not let the next attempts of a rate start with it"
   assert(gaps.every((gap) => gap >= rate.window - 10), `${gaps}`);
 });
 
-Deno.test("an unknown field of a rate is named", async () => {
+Deno.test("an unknown field of a rate is refused", async () => {
   const rate = { limit: 1, window: 1_000, groupKey: "tenant" };
-  const { cluster } = await start({ rate }, "A");
-  assertStringIncludes(cluster.warnings("A").join(), "no option `groupKey`");
+  const node = (await Cluster.start("A")).node("A");
+  const mails = define.jobs("mails", () => {}, { rate });
+  assertThrows(() => mount(node, { mails }), TypeError, "no option `groupKey`");
 });
 
 Deno.test("a long error keeps its causes, the end of its message, and its stack", async () => {
@@ -150,7 +153,7 @@ Deno.test("a thousand failed jobs write a few messages, and one that counts the 
 for (const isBlocked of [true, false]) {
   const cause = isBlocked ? "its event loop was blocked" : "it was cut off";
   Deno.test(`a worker that has lost its jobs says that ${cause}`, async () => {
-    const cluster = await Cluster.start(jobs, "ABCwx", { lease: 5_000 });
+    const cluster = await Cluster.start("ABCwx", { lease: 5_000 });
     await cluster.begin(cluster.work("w", 600_000));
     const other = cluster.work("x", 600_000);
     if (isBlocked) cluster.machine("w").pause();
@@ -192,7 +195,7 @@ Deno.test("a generator function finishes no job, and a copy of the context has t
 });
 
 Deno.test("a worker whose answers were late does not say that others got the jobs that it has finished", async () => {
-  const cluster = await Cluster.start(jobs, "Aw", { lease: 3_000 });
+  const cluster = await Cluster.start("Aw", { lease: 3_000 });
   const { clock } = cluster;
   const worker = cluster.work("w", 500);
   await cluster.begin(worker);

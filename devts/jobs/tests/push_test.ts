@@ -9,7 +9,7 @@ import { Cluster } from "./_cluster.ts";
 import { jobs } from "../mod.ts";
 
 Deno.test("an idle worker gets a job without asking for it", async () => {
-  const cluster = await Cluster.start(jobs, "ABCwx");
+  const cluster = await Cluster.start("ABCwx");
   const { clock } = cluster;
   const runs = cluster.work("w", 10);
   await cluster.begin(runs);
@@ -22,7 +22,7 @@ Deno.test("an idle worker gets a job without asking for it", async () => {
 });
 
 Deno.test("idle workers share pushed jobs, and none gets more than it can start", async () => {
-  const cluster = await Cluster.start(jobs, "Awx");
+  const cluster = await Cluster.start("Awx");
   const { clock } = cluster;
   const queue = cluster.queue("A");
   const all = [cluster.work("w", 5_000), cluster.work("x", 5_000)];
@@ -40,7 +40,7 @@ Deno.test("idle workers share pushed jobs, and none gets more than it can start"
 
 Deno.test("a job does not wait for the lease of an idle worker that was killed, or has hung for a while", async () => {
   for (const [fault, after] of [["crash", 0], ["stall", 2_000]] as const) {
-    const cluster = await Cluster.start(jobs, "Awx");
+    const cluster = await Cluster.start("Awx");
     const { clock } = cluster;
     await cluster.begin(cluster.work("w", 10));
     await clock.pass(5_500);
@@ -57,7 +57,7 @@ Deno.test("a job does not wait for the lease of an idle worker that was killed, 
 });
 
 Deno.test("a worker that hung does not start a pushed job that another one has processed", async () => {
-  const cluster = await Cluster.start(jobs, "Awx", { lease: 2_000 });
+  const cluster = await Cluster.start("Awx", { lease: 2_000 });
   const { clock } = cluster;
   const own = cluster.work("w", 10);
   await cluster.begin(own);
@@ -71,7 +71,7 @@ Deno.test("a worker that hung does not start a pushed job that another one has p
 });
 
 Deno.test("a job whose push crosses the renewal of a lease runs once", async () => {
-  const cluster = await Cluster.start(jobs, "Awx");
+  const cluster = await Cluster.start("Awx");
   const { clock } = cluster;
   cluster.delay(40);
   const all = [cluster.work("w", 150), cluster.work("x", 150)];
@@ -89,7 +89,7 @@ Deno.test("a job whose push crosses the renewal of a lease runs once", async () 
 });
 
 Deno.test("a backlog of short jobs is taken and finished in batches", async () => {
-  const cluster = await Cluster.start(jobs, "Aw");
+  const cluster = await Cluster.start("Aw");
   const { clock } = cluster;
   const queue = cluster.queue("w");
   const ids = await clock.settle(
@@ -120,7 +120,7 @@ Deno.test("jobs start at once if they are pushed before the node of the worker g
 });
 
 Deno.test("a worker that joins during a backlog gets the keys that another has only prefetched", async () => {
-  const cluster = await Cluster.start(jobs, "Awx");
+  const cluster = await Cluster.start("Awx");
   const { clock } = cluster;
   const all = Array.from({ length: 2_000 }, (_, n) => (
     { data: "job", key: `${n % 8}` }

@@ -6,7 +6,9 @@ import { simulateStore } from "@devts/node/testing";
 import { seededRandom } from "@devts/routing/testing";
 import { ARE_USUAL_SEEDS, testSeeds } from "../../../tests/harness/seeds.ts";
 import { MemoryDatabase } from "../../../node/database/_memory.ts";
-import { type Jobs, jobs } from "../mod.ts";
+import type { Jobs } from "../mod.ts";
+import { defineJobsWith, type JobsDefinition } from "../../define/jobs.ts";
+import { define, mount } from "../../define/mod.ts";
 import { jobsWith } from "../jobs.ts";
 import { isLong, TINY } from "./_database_cluster.ts";
 
@@ -40,21 +42,10 @@ async function run(
         open.clear();
         done.clear();
       }
-      const options = { perKey: 2, lease: 10_000, attempts: 20 };
+      const options = { perKey: 2, lease: 10_000, attempts: 20, perNode: 3 };
       const shared = database ??= new MemoryDatabase(clock, 2);
       if (isSlow) shared.slowsAt ??= seededRandom(seed);
-      const queue = createNode().use(
-        "queue",
-        isOnDatabase
-          ? jobsWith<string, string>({
-            ...options,
-            ratePerKey: { limit: 2, window: 3_000 },
-            storage: databaseStorage("test", (context) =>
-              shared.connect(context)),
-          }, { ...TINY, longOpen: 3, crowd: 1 })
-          : jobs<string, string>({ ...options, registers, storage, copies: 3 }),
-      );
-      queue.work(async (name) => {
+      const handler = async (name: string): Promise<string> => {
         const time = 2_000 * random();
         await new Promise<void>((resolve) => clock.after(time, resolve));
         if (random() < 0.2) throw new Error("chance");
@@ -62,8 +53,28 @@ async function run(
         done.add(name);
         open.delete(name);
         return name;
-      }, { concurrency: 3 });
-      return queue;
+      };
+      const queue: JobsDefinition<string, string> = isOnDatabase
+        ? defineJobsWith(
+          { jobsWith, sizes: { ...TINY, longOpen: 3, crowd: 1 } },
+          "queue",
+          handler,
+          {
+            ...options,
+            ratePerKey: { limit: 2, window: 3_000 },
+            storage: databaseStorage(
+              "test",
+              (context) => shared.connect(context),
+            ),
+          },
+        )
+        : define.jobs("queue", handler, {
+          ...options,
+          registers,
+          storage,
+          copies: 3,
+        });
+      return mount(createNode(), { queue }).queue;
     },
     async write(queue, key, name) {
       adding.set(queue, (adding.get(queue) ?? 0) + 1);

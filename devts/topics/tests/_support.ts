@@ -3,11 +3,13 @@ import { assertEquals, assertRejects } from "@std/assert";
 import { createNode, type Node } from "@devts/devts";
 import { memoryStorage, type Storage } from "@devts/devts/storage";
 import { Log } from "../../../node/tests/_support.ts";
+import { define, mount } from "../../define/mod.ts";
 import {
+  type BatchOptions,
+  type ConsumeOptions,
   type ConsumerStats,
   type ReadOptions,
   type Topic,
-  topic,
   TopicError,
   type TopicFailure,
   type TopicOptions,
@@ -25,6 +27,17 @@ export interface Started<T> extends AsyncDisposable {
   readonly node: Node;
   readonly log: Log;
   readonly events: Topic<T>;
+  /** Mounts a consumer of the topic. */
+  consume(
+    name: string,
+    handler: Parameters<typeof define.consumer<T>>[2],
+    options?: ConsumeOptions,
+  ): void;
+  consumeBatches(
+    name: string,
+    handler: Parameters<typeof define.batchConsumer<T>>[2],
+    options?: BatchOptions,
+  ): void;
 }
 
 export async function started<T>(
@@ -33,9 +46,21 @@ export async function started<T>(
 ): Promise<Started<T>> {
   const log = new Log();
   const node = createNode({ cluster: "test", id: "a", storage, logger: log });
-  const events = node.use("events", topic(options));
+  const topic = define.topic("events", options);
+  const { events } = mount(node, { events: topic });
   await node.start({ listen: "tcp://127.0.0.1:0" });
-  return { node, log, events, [Symbol.asyncDispose]: () => node.close() };
+  return {
+    node,
+    log,
+    events,
+    consume(name, ...rest) {
+      mount(node, { [name]: define.consumer(name, () => topic, ...rest) });
+    },
+    consumeBatches(name, ...rest) {
+      mount(node, { [name]: define.batchConsumer(name, () => topic, ...rest) });
+    },
+    [Symbol.asyncDispose]: () => node.close(),
+  };
 }
 
 export function range(from: number, end: number): number[] {

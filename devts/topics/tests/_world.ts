@@ -13,18 +13,19 @@ import { Log } from "../../../node/tests/_support.ts";
 import { MemoryFile } from "../../backup/_memory_file.ts";
 import { backupWith } from "../../backup/backup.ts";
 import { restoreWith } from "../../backup/restore.ts";
+import type { DefineTopics, TopicDefinition } from "../../define/topics.ts";
+import { define, mount } from "../../define/mod.ts";
 import type {
   ConsumeOptions,
   ConsumerStats,
   Message,
   MessageContext,
   Topic,
-  topic,
   TopicOptions,
 } from "../mod.ts";
 
 /** The code under test. */
-export type Create = typeof topic;
+export type Create = DefineTopics<unknown>;
 
 /** The name of a message, and its filling. The name is that of its publisher, a slash, and a rising number. */
 export type Data = readonly [name: string, pad: string];
@@ -33,6 +34,7 @@ export type Data = readonly [name: string, pad: string];
 export interface Server {
   readonly id: string;
   readonly node: Node;
+  readonly definition: TopicDefinition<Data>;
   readonly events: Topic<Data>;
   readonly log: Log;
   readonly machine: VirtualMachine;
@@ -98,19 +100,18 @@ export class World {
         logger: log,
       });
       const storage = disks.get(id)?.attach(machine);
-      const events = node.use(
-        "events",
-        create<Data>({
-          ...{ registers, copies: hosts.length, lease: 10_000 },
-          ...storage && { storage },
-          ...options?.(id),
-        }),
-      );
+      const definition = create.topic<Data>("events", {
+        ...{ registers, copies: hosts.length, lease: 10_000 },
+        ...storage && { storage },
+        ...options?.(id),
+      });
+      const { events } = mount(node, { events: definition });
       const { signal } = new AbortController();
       const sleep = (time: number): Promise<void> => pause(clock, time, signal);
       const server = {
         id,
         node,
+        definition,
         events,
         log,
         machine,
@@ -198,33 +199,45 @@ export class World {
     );
   }
 
-  /** Starts a worker of the consumer "index". */
+  /** Mounts the consumer "index" on a server. */
   consume(
     server: Server,
     work: (context: MessageContext) => unknown = () => {},
     options: ConsumeOptions = {},
   ): void {
-    server.events.consume("index", async (data, context) => {
-      if (!server.machine.running) return;
-      const attempt = this.#begin(server, { ...context, data });
-      try {
-        await work(context);
-        attempt.isDone = true;
-      } finally {
-        attempt.end = ++this.#step;
-      }
-    }, { attempts: Infinity, backoff: 100, ...options });
+    const index = define.consumer(
+      "index",
+      () => server.definition,
+      async (data, context) => {
+        if (!server.machine.running) return;
+        const attempt = this.#begin(server, { ...context, data });
+        try {
+          await work(context);
+          attempt.isDone = true;
+        } finally {
+          attempt.end = ++this.#step;
+        }
+      },
+      { backoff: 100, ...options },
+    );
+    mount(server.node, { index });
   }
 
-  /** Starts a worker of the same consumer that takes batches. */
+  /** Mounts a version of that consumer that takes batches. */
   consumeBatches(server: Server, work: () => unknown): void {
-    server.events.consumeBatches("index", async (messages) => {
-      await work();
-      for (const message of messages) {
-        const attempt = this.#begin(server, message);
-        [attempt.isDone, attempt.end] = [true, ++this.#step];
-      }
-    }, { attempts: Infinity, backoff: 100, batchSize: 8, concurrency: 2 });
+    const index = define.batchConsumer(
+      "index",
+      () => server.definition,
+      async (messages) => {
+        await work();
+        for (const message of messages) {
+          const attempt = this.#begin(server, message);
+          [attempt.isDone, attempt.end] = [true, ++this.#step];
+        }
+      },
+      { backoff: 100, batchSize: 8, concurrency: 2 },
+    );
+    mount(server.node, { index });
   }
 
   /** Follows the topic from its start, and notes each gap. */

@@ -5,12 +5,13 @@ import {
   assertRejects,
   assertStringIncludes,
 } from "@std/assert";
-import { topic, TopicError } from "../mod.ts";
+import { TopicError } from "../mod.ts";
+import { define } from "../../define/mod.ts";
 import { assertRefuses, never, range, started } from "./_support.ts";
 import { World } from "./_world.ts";
 
 Deno.test("caughtUp waits for each earlier message through a failover, and for no later one", async () => {
-  const world = await World.start(topic);
+  const world = await World.start(define);
   const [w, x] = [world.at("w"), world.at("x")];
   world.consume(
     w,
@@ -34,7 +35,7 @@ Deno.test("caughtUp reports a dead letter after all other messages, and waits fo
   const repaired = Promise.withResolvers<void>();
   let isBroken = true;
   await events.publishMany(range(0, 20).map((data) => ({ data, key: "ada" })));
-  events.consume("totals", async (n) => {
+  one.consume("totals", async (n) => {
     if (n === 3 && isBroken) throw new Error("poison");
     if (n === 3) await repaired.promise;
     handled.push(n);

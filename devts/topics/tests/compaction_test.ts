@@ -19,6 +19,7 @@ import { backupWith } from "../../backup/backup.ts";
 import { restoreWith } from "../../backup/restore.ts";
 import { Postgres, POSTGRES_BIN, sql } from "../../postgres/_server.ts";
 import { type Topic, topic, TopicError, type ViewChange } from "../mod.ts";
+import { define } from "../../define/mod.ts";
 import {
   assertRefuses,
   consumerOf,
@@ -97,10 +98,12 @@ async function checkStorage(storageOf: () => Storage): Promise<void> {
     assertEquals(new Map<string, Text>(view), state);
     await backup(one.node, file);
   }
-  const check = async ({ events, log }: Started<Text>): Promise<void> => {
+  const check = async (
+    { events, log, consume }: Started<Text>,
+  ): Promise<void> => {
     assertEquals(await entriesOf(events), [...state]);
     const handled = new Map<string, Text>();
-    events.consume("index", (data, { key }) => void handled.set(key, data));
+    consume("index", (data, { key }) => void handled.set(key, data));
     await eventually(() => handled.size === state.size);
     await eventually(async () => (await consumerOf(events)).position === 3_001);
     assertEquals(handled, state);
@@ -252,7 +255,7 @@ Deno.test("the values of a view cannot be changed in place", async () => {
 });
 
 Deno.test("on replicas, a slow backup stays whole while passes are due and the owner fails", async () => {
-  const world = await World.start(topic, { options: () => COMPACT });
+  const world = await World.start(define, { options: () => COMPACT });
   const { clock } = world;
   const keys = range(0, 400).map((n) => `k${n}`);
   const write = async (): Promise<void> => {
@@ -299,7 +302,7 @@ Deno.test("on replicas, a slow backup stays whole while passes are due and the o
 });
 
 Deno.test("a view that compaction has passed loads again, and reports what was deleted", async () => {
-  const world = await World.start(topic, { options: () => COMPACT });
+  const world = await World.start(define, { options: () => COMPACT });
   const w = world.at("w");
   await world.settle(world.publish(w, ["ada", "bob"]));
   const view = await world.settle(w.events.view());
@@ -379,7 +382,7 @@ Deno.test("the maxBytes of a view applies to the live keys, not to their history
 
 Deno.test("a view that catches up may pass its maxBytes on the way", async () => {
   const options = () => ({ compact: true });
-  const world = await World.start(topic, { options });
+  const world = await World.start(define, { options });
   const w = world.at("w");
   const view = await world.settle(w.events.view({ maxBytes: 100_000 }));
   world.cut(w);
@@ -409,7 +412,7 @@ Deno.test("a view ends with its node", async () => {
 
 Deno.test("sync rejects after timeout, although each read is in time", async () => {
   const options = () => ({ compact: true, timeout: 5_000 });
-  const world = await World.start(topic, { options });
+  const world = await World.start(define, { options });
   const { owner, network } = world;
   const w = world.at("w");
   const view = await world.settle(w.events.view());

@@ -69,7 +69,7 @@ Deno.test("workers share a consumer, and retries keep the order of each key", as
       index.add(key, n);
     }, { concurrency: 2 });
   }
-  events.consume("billing", ([n], { key }) => billing.add(key, n));
+  one.consume("billing", ([n], { key }) => billing.add(key, n));
   await clock.advance(0);
   billing.check(1_000);
   await clock.advance(MINUTE);
@@ -82,12 +82,12 @@ Deno.test("backoff doubles, RetryLater is no attempt, and PermanentError is the 
   await using one = await started<string>();
   const { events } = one;
   const runs: string[] = [];
-  events.consume("mail", (text, { attempt }) => {
+  one.consume("mail", (text, { attempt }) => {
     runs.push(`${text} ${attempt} at ${Date.now()}`);
     if (text === "never") throw new PermanentError("no address");
     if (text === "often") throw new Error("down");
     if (Date.now() < DAY) throw new RetryLater(DAY);
-  }, { attempts: 3, backoff: 2_000 });
+  }, { attempts: 3, backoff: 2_000, backoffJitter: 0 });
   await events.publishMany(
     ["never", "often", "later"].map((data) => ({ data })),
   );
@@ -111,7 +111,7 @@ Deno.test("a dead letter lets its key continue, outlasts retention, and can be r
   const { events, log } = one;
   const handled: number[] = [];
   let isBroken = true;
-  events.consume("index", (n) => {
+  one.consume("index", (n) => {
     if (isBroken && n < 3) throw new Error(`poison ${n}`);
     handled.push(n);
   }, { attempts: 2 });
@@ -125,11 +125,10 @@ Deno.test("a dead letter lets its key continue, outlasts retention, and can be r
   const index = events.consumer("index");
   const dead = await Array.fromAsync(index.failed());
   assertEquals(dead.map(({ data }) => data), [0, 1, 2]);
-  assertEquals([dead[1]?.position, dead[1]?.key, dead[1]?.attempts], [
-    1,
-    "ada",
-    2,
-  ]);
+  assertEquals(
+    [dead[1]?.position, dead[1]?.key, dead[1]?.attempts],
+    [1, "ada", 2],
+  );
   assertStringIncludes(dead[1]?.error ?? "", "poison 1");
   assertEquals(await index.retry(0), 1);
   await clock.advance(MINUTE);
@@ -145,7 +144,7 @@ Deno.test("a message that finds no room among the dead letters is kept, and retr
   await using one = await started<Uint8Array>();
   const { events, log } = one;
   let isBroken = true;
-  events.consume("index", () => {
+  one.consume("index", () => {
     if (isBroken) throw new PermanentError("poison");
   });
   for (let i = 0; i < 22; i++) {
@@ -167,10 +166,10 @@ Deno.test("a failing message holds only its key, however many wait behind it", a
   await publishShort(events, 45_000);
   const handled = new Handled();
   let isBroken = true;
-  events.consume("index", (n, { key }) => {
+  one.consume("index", (n, { key }) => {
     if (n === 3 && isBroken) throw new Error("poison");
     handled.add(key, n);
-  }, { attempts: Infinity });
+  });
   await clock.advance(MINUTE);
   handled.check(30_001);
   const { position, lag, error } = await consumerOf(events);
@@ -188,7 +187,7 @@ Deno.test("a hanging message holds only its key", async () => {
   await publishShort(events, 45_000);
   const handled = new Handled();
   const end = Promise.withResolvers<void>();
-  events.consume("index", async (n, { key }) => {
+  one.consume("index", async (n, { key }) => {
     if (n === 3) await end.promise;
     handled.add(key, n);
   });
@@ -202,7 +201,7 @@ Deno.test("runTimeout aborts the signal, and counts as an attempt", async () => 
   await using one = await started<string>();
   const { events } = one;
   const signals: AbortSignal[] = [];
-  events.consume("slow", (_, { signal }) => {
+  one.consume("slow", (_, { signal }) => {
     signals.push(signal);
     return new Promise(() => {});
   }, { runTimeout: 5, attempts: 2, backoff: 0 });
@@ -220,7 +219,7 @@ Deno.test("a batch that throws is split until one message is at fault", async ()
   await publishShort(events, 1_000);
   const handled = new Handled();
   const sizes: number[] = [];
-  events.consumeBatches("index", (messages) => {
+  one.consumeBatches("index", (messages) => {
     sizes.push(messages.length);
     if (messages.some(({ data }) => data === 500)) throw new Error("poison");
     for (const { key, data } of messages) handled.add(key, data);
@@ -251,9 +250,9 @@ Deno.test("a consumer begins at `from`, keeps its position, and can seek to a po
   await events.publishMany([{ data: 1 }, { data: 2 }]);
   assertEquals([await run(), await run()], [[1, 2], []]);
   const index = events.consumer("index");
-  await index.seek(2);
+  await index.seek(2, { repeat: true });
   assertEquals(await run(), [2]);
-  await index.seek(time);
+  await index.seek(time, { repeat: true });
   assertEquals(await run(), [1, 2]);
   await assertRefuses("diverged", index.seek(4));
   await assertRefuses("trimmed", events.consume("new", run, { from: 4 }).ready);
@@ -270,7 +269,7 @@ Deno.test("seek aborts a running handler, waits for it, and ignores its result",
   );
   await events.publish(0);
   await eventually(() => signals.length === 1);
-  await events.consumer("index").seek("start");
+  await events.consumer("index").seek("start", { repeat: true });
   await eventually(() => signals[0]?.aborted === true);
   // By its second report after the abort, the worker would have got the message again.
   const { calls } = events.counters;
@@ -306,7 +305,7 @@ Deno.test("a disposal waits for a handler that a seek has aborted, and then the 
   });
   await events.publish(0);
   await eventually(() => worker.running === 1);
-  await events.consumer("index").seek("start");
+  await events.consumer("index").seek("start", { repeat: true });
   await eventually(() => seen.includes("aborted"));
   const disposed = Promise.resolve(worker[Symbol.asyncDispose]())
     .then(() => seen.push("disposed"));
@@ -315,7 +314,7 @@ Deno.test("a disposal waits for a handler that a seek has aborted, and then the 
   end.resolve();
   await disposed;
   assertEquals(seen, ["aborted", "returned", "disposed"]);
-  events.consume("index", () => void seen.push("again"));
+  one.consume("index", () => void seen.push("again"));
   await eventually(() => seen.includes("again"));
 });
 
@@ -339,7 +338,7 @@ Deno.test("a drain lets a handler finish, and starts no further one", async () =
 Deno.test("the log has the start and the cause of a long error", async () => {
   await using one = await started<number>();
   const { events, log } = one;
-  events.consume("index", () => {
+  one.consume("index", () => {
     const cause = new Error("the disk is full");
     throw new Error(`Failed query: ${"$1, ".repeat(100_000)}`, { cause });
   });
@@ -381,7 +380,7 @@ Deno.test("a generator, whose body would never run, acknowledges no message", as
     TypeError,
     why,
   );
-  events.consume("index", async (n) => handle(await n), { attempts: 1 });
+  one.consume("index", async (n) => handle(await n), { attempts: 1 });
   await events.publish(0);
   await eventually(async () => (await events.stats()).consumers[0]?.lag === 0);
   const [letter] = await Array.fromAsync(events.consumer("index").failed());
@@ -392,7 +391,7 @@ Deno.test("a copy of a handler's context has its signal", async () => {
   await using one = await started<number>();
   await one.events.publish(0);
   const { signal } = await new Promise<MessageContext>((resolve) =>
-    one.events.consume("index", (_, context) => resolve({ ...context }))
+    one.consume("index", (_, context) => resolve({ ...context }))
   );
   assert(signal instanceof AbortSignal);
 });

@@ -7,7 +7,8 @@ import {
 } from "@std/assert";
 import { segmentsOf } from "../../../node/objects/tests/_owner_parts.ts";
 import { serviceOf } from "../admin/commands.ts";
-import { PermanentError, topic } from "../mod.ts";
+import { PermanentError } from "../mod.ts";
+import { define } from "../../define/mod.ts";
 import { headClass } from "../owner/head.ts";
 import { partOf } from "./_log_simulation.ts";
 import { failure, headWith, report, statsOf } from "./_reports.ts";
@@ -15,7 +16,7 @@ import { MINUTE, never, range, repeated } from "./_support.ts";
 import { World } from "./_world.ts";
 
 Deno.test("few segments stay in memory, and a head that has been evicted is loaded once", async () => {
-  const world = await World.start(topic, {
+  const world = await World.start(define, {
     ids: "Aw",
     options: () => ({ idle: 2_000 }),
   });
@@ -34,7 +35,7 @@ Deno.test("few segments stay in memory, and a head that has been evicted is load
 });
 
 Deno.test("a long backlog of one slow key delays no other", async () => {
-  const world = await World.start(topic, { ids: "Aw" });
+  const world = await World.start(define, { ids: "Aw" });
   const w = world.at("w");
   for (const _ of range(0, 8)) {
     await world.settle(world.publish(w, repeated("import", 1_000)));
@@ -53,7 +54,7 @@ Deno.test("a long backlog of one slow key delays no other", async () => {
 
 Deno.test("a rolling deploy repeats no message, and loses no worker", async () => {
   let isLoaded = true;
-  const world = await World.start(topic, {
+  const world = await World.start(define, {
     ids: "ABCw",
     onStart(server, world) {
       if (server.id !== "w") world.consume(server, () => server.sleep(20));
@@ -79,7 +80,7 @@ Deno.test("a rolling deploy repeats no message, and loses no worker", async () =
 });
 
 Deno.test("a node that closes hands a hanging message to another worker at once", async () => {
-  const world = await World.start(topic, { ids: "Awx" });
+  const world = await World.start(define, { ids: "Awx" });
   const w = world.at("w");
   world.consume(w, never);
   await world.settle(world.publish(w, ["ada"]));
@@ -91,7 +92,7 @@ Deno.test("a node that closes hands a hanging message to another worker at once"
 });
 
 Deno.test("three replicas restore a topic over later messages, and keep it through a failover", async () => {
-  const world = await World.start(topic, { ids: "ABCw" });
+  const world = await World.start(define, { ids: "ABCw" });
   const w = world.at("w");
   const fill = async (): Promise<void> => {
     for (const _ of range(0, 20)) {
@@ -114,7 +115,7 @@ Deno.test("three replicas restore a topic over later messages, and keep it throu
 
 Deno.test("a worker that is disposed reports through a short outage, and gives up in a long one", async () => {
   for (const outage of [6_000, Infinity]) {
-    const world = await World.start(topic, { ids: "Aw" });
+    const world = await World.start(define, { ids: "Aw" });
     const { clock, network } = world;
     const w = world.at("w");
     const worker = w.events.consume("index", async (_, { key }) => {
@@ -133,7 +134,7 @@ Deno.test("a worker that is disposed reports through a short outage, and gives u
 });
 
 Deno.test("a concurrency that is set also limits handlers that hang, until their default runTimeout", async () => {
-  const world = await World.start(topic, { ids: "A" });
+  const world = await World.start(define, { ids: "A" });
   const { owner, clock, attempts } = world;
   await world.settle(world.publish(owner, [..."ab"]));
   world.consume(owner, ({ key }) => key === "a" && never(), { concurrency: 1 });
@@ -144,7 +145,7 @@ Deno.test("a concurrency that is set also limits handlers that hang, until their
 });
 
 Deno.test("the messages of a batch that was too slow run alone, also after they were given back", async () => {
-  const world = await World.start(topic, { ids: "A" });
+  const world = await World.start(define, { ids: "A" });
   const { owner } = world;
   await world.settle(world.publish(owner, [..."abcdefgh"]));
   const sizes: number[] = [];
@@ -205,7 +206,7 @@ Deno.test("a consumer passes a gap among its parked messages", async () => {
 });
 
 Deno.test("the command that publishes checks its expect", async () => {
-  const world = await World.start(topic, { ids: "Aw" });
+  const world = await World.start(define, { ids: "Aw" });
   const { scope } = world.at("w").node.use("commands", serviceOf);
   const publish = (): Promise<number> =>
     world.settle(scope.request("A", "publish", {
@@ -218,7 +219,7 @@ Deno.test("the command that publishes checks its expect", async () => {
 });
 
 Deno.test("more workers than an owner takes calls start at once, and fail no call", async () => {
-  const world = await World.start(topic, { ids: "A" });
+  const world = await World.start(define, { ids: "A" });
   const { events, log } = world.at("A");
   const workers = range(0, 1_200).map(() => events.consume("index", () => {}));
   await world.settle(Promise.all(workers.map(({ ready }) => ready)));
@@ -226,10 +227,10 @@ Deno.test("more workers than an owner takes calls start at once, and fail no cal
 });
 
 Deno.test("the workers of a node share the warning that they cannot reach the topic", async () => {
-  const world = await World.start(topic, { ids: "Aw" });
+  const world = await World.start(define, { ids: "Aw" });
   const w = world.at("w");
   world.crash(world.owner);
-  for (const _ of range(0, 20)) world.consume(w);
+  for (const _ of range(0, 20)) w.events.consume("index", () => {});
   await world.clock.pass(MINUTE);
   const lines = w.log.of("warn").filter((line) => line.includes("a worker of"));
   assertEquals(lines.length, 1);

@@ -1,7 +1,7 @@
 /** Topics in virtual time, with random faults. The tests run a few seeds; `SEEDS=1000` runs many. */
 import { testSeeds } from "../../../tests/harness/seeds.ts";
 import { segmentsOf } from "../../../node/objects/tests/_owner_parts.ts";
-import { topic } from "../mod.ts";
+import { define } from "../../define/mod.ts";
 import { headClass } from "../owner/head.ts";
 import { runCompaction } from "./_compaction_simulation.ts";
 import { runLog } from "./_log_simulation.ts";
@@ -11,7 +11,7 @@ import { runFaults } from "./_world.ts";
 testSeeds(
   "a cluster loses, doubles and reorders nothing, whatever fails",
   2,
-  (seed) => runFaults(topic, seed),
+  (seed) => runFaults(define, seed),
 );
 
 testSeeds(

@@ -11,11 +11,12 @@ import { backup, restore } from "@devts/devts/backup";
 import { postgres } from "@devts/devts/storage/postgres";
 import { sqlite } from "@devts/devts/storage/sqlite";
 import { createNode } from "@devts/devts";
+import { define, mount } from "@devts/devts/define";
 import { eventually, Log } from "../../../node/tests/_support.ts";
 import { DatabaseAddress } from "../../postgres/_proxy.ts";
 import { Postgres, POSTGRES_BIN, sql } from "../../postgres/_server.ts";
 import { grantAddingSql } from "../../postgres/schema.ts";
-import { type Topic, topic, type TopicOptions } from "../mod.ts";
+import type { Topic, TopicOptions } from "../mod.ts";
 import {
   assertRefuses,
   consumerOf,
@@ -95,13 +96,13 @@ class Shop extends AsyncDisposableStack {
   async serve<T = unknown>(
     options: TopicOptions<T> = {},
     callOnly = false,
-  ): Promise<Omit<Started<T>, typeof Symbol.asyncDispose>> {
+  ): Promise<Pick<Started<T>, "node" | "log" | "events">> {
     const storage = postgres(this.#url, { schema: this.#schema, callOnly });
     const log = new Log();
     const node = this.use(
       createNode({ cluster: "test", storage, logger: log }),
     );
-    const events = node.use("events", topic(options));
+    const { events } = mount(node, { events: define.topic("events", options) });
     await node.start({ listen: "tcp://127.0.0.1:0" });
     return { node, log, events };
   }
@@ -195,11 +196,11 @@ Deno.test({
           "set role till; select devts.publish('test', 'events', json_build_object('n', 3), 'ada')",
         );
         await eventually(() => handled.length === 3);
-        assertEquals(handled, [[{ n: 1 }, "ada", true], [
-          { n: 2 },
-          "ada",
-          false,
-        ], [{ n: 3 }, "ada", false]]);
+        assertEquals(handled, [
+          [{ n: 1 }, "ada", true],
+          [{ n: 2 }, "ada", false],
+          [{ n: 3 }, "ada", false],
+        ]);
         await assertRejects(
           () => shop.sql("select devts.publish('test', '', '1')"),
           Error,

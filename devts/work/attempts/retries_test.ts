@@ -6,7 +6,7 @@ const HOUR = 3_600_000;
 Deno.test("the backoff doubles up to an hour, and a longer one stays as it is", () => {
   const delayOf = (backoff: number, before: number): number | null =>
     retryAfter(
-      { attempts: Infinity, backoff },
+      { attempts: Infinity, backoff, backoffJitter: 0 },
       before,
       { isPermanent: false },
       () => 0,

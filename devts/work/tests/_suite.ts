@@ -22,7 +22,7 @@ import { type Feature, type Handler, World } from "./_world.ts";
 const MINUTE = 60_000;
 const HEALTHY = Array.from({ length: 9 }, (_, i) => `healthy ${i}`);
 
-/** Starts a world in which the item "poison" crashes the server. The others take a time in ms. */
+/** Starts a world in which the item "poison" crashes the server. The others take a time in ms. A consumer would give no message up without `attempts`. */
 async function poisoned(
   feature: Feature,
   time: number,
@@ -32,7 +32,7 @@ async function poisoned(
     await world.sleep(item === "poison" ? 100 : item === "late" ? 10 : time);
     if (item === "poison") await world.crash();
     done.add(item);
-  });
+  }, { attempts: 10 });
   return [world, done];
 }
 
@@ -314,7 +314,7 @@ const PROMISES = {
     const world = await World.start(
       feature,
       throwing(new Error("a"), new Error("b")),
-      { backoff: 1_000 },
+      { backoff: 1_000, backoffJitter: 0 },
     );
     await world.submit("mail");
     assertEquals(await world.finish(), []);
@@ -366,10 +366,10 @@ const PROMISES = {
     );
     await world.submit("mail");
     assertEquals(await world.finish(), ["mail"]);
-    assertEquals([reasons, pausesOf(world)], [
-      ["TimeoutError", "TimeoutError"],
-      [3],
-    ]);
+    assertEquals(
+      [reasons, pausesOf(world)],
+      [["TimeoutError", "TimeoutError"], [3]],
+    );
   },
 
   async "a generator, whose body never runs, is no success"(feature) {

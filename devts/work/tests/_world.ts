@@ -42,7 +42,7 @@ export interface Handle {
 export type Feature = (
   node: Node,
   options: ObjectsOptions,
-  rules: Partial<Omit<RetryRules, "backoffJitter">>,
+  rules: Partial<RetryRules>,
   handler: Handler | null,
   name?: string,
 ) => Handle;
@@ -74,7 +74,7 @@ export class World {
   static async start(
     feature: Feature,
     handlerOf: (world: World) => Handler | null,
-    rules: Partial<Omit<RetryRules, "backoffJitter">> = {},
+    rules: Partial<RetryRules> = {},
   ): Promise<World> {
     const world = new World(feature, handlerOf, rules);
     await world.#started();
@@ -84,7 +84,7 @@ export class World {
   private constructor(
     feature: Feature,
     handlerOf: (world: World) => Handler | null,
-    rules: Partial<Omit<RetryRules, "backoffJitter">>,
+    rules: Partial<RetryRules>,
   ) {
     const [registers, disk] = [memoryRegisters(), new Disk()];
     const handler = handlerOf(this);

@@ -63,7 +63,7 @@ Deno.test("a job that fails around once() says why", {
   assertEquals(logged("define.errors"), 0);
 });
 
-Deno.test("repeat runs the function of once() twice in a definition, and commits it once", async () => {
+Deno.test("repeat runs the function of once() twice, and commits it once", async () => {
   await using db = await PGlite.create();
   await db.query("create table sales (item text)");
   using _clock = testClock({ repeat: true });
@@ -85,7 +85,7 @@ Deno.test("repeat runs the function of once() twice in a definition, and commits
   await node.start();
   await defined.result(await defined.add("defined"));
   await used.result(await used.add("used"));
-  assertEquals(calls, ["defined", "defined", "used"]);
+  assertEquals(calls, ["defined", "defined", "used", "used"]);
   assertEquals((await db.query("select from sales")).rows.length, 2);
 });
 

@@ -101,7 +101,7 @@ const RULES: Readonly<Record<string, readonly [Check, ...Fault]>> = {
   "its end goes only to the node that waits": [
     bystanderOfJobs,
     "queue.ts",
-    "isOnly ? caller : undefined",
+    "isOnly ? waiter : undefined",
     "undefined",
   ],
   "it goes to all if several nodes wait": [
@@ -119,8 +119,8 @@ const RULES: Readonly<Record<string, readonly [Check, ...Fault]>> = {
       );
     },
     "queue.ts",
-    "isOnly ? caller : undefined",
-    "caller",
+    "isOnly ? waiter : undefined",
+    "waiter",
   ],
   "heartbeats go only to the owner": [
     bystanderOfJobs,
