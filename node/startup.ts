@@ -65,26 +65,36 @@ export class Startup {
   async #start({ listen, join }: StartOptions): Promise<void> {
     const { network, node, context: { clock, diagnostics, signal } } =
       this.#context;
+    const { oldNodes } = network;
     const storage = this.#storage();
     let waitsFor = (): string => "its cluster port";
     let cancel = (): void => {};
     const reportAfter = (time: number): void => {
       cancel = clock.after(time, () => {
-        diagnostics.info(`start() waits for ${waitsFor()}`);
+        const old = oldNodes.isStarting ? oldNodes.running : [];
+        const what = old.length > 0
+          ? `the old nodes to stop: ${listed(old)}`
+          : waitsFor();
+        diagnostics.info(`start() waits for ${what}`);
         reportAfter(backoff(1, time, MAX_REPORT));
       });
     };
     reportAfter(FIRST_REPORT);
     try {
-      const needsPort = !node.isLinkedByRouter && !storage?.isRelayed;
-      if (listen) await network.listen(listen);
-      else if (needsPort && !network.isListening) await this.#listenAnywhere();
-      waitsFor = () => "its entry nodes";
-      const entries = this.#entryNodes(join);
-      await network.join(entries);
-      if (storage) waitsFor = () => storage.waitsFor;
-      await storage?.discover();
-      node.start.isAlone = entries.length === 0 && !node.isLinkedByRouter;
+      await oldNodes.search(async () => {
+        const needsPort = !node.isLinkedByRouter && !storage?.isRelayed;
+        if (listen) await network.listen(listen);
+        else if (needsPort && !network.isListening) {
+          await this.#listenAnywhere();
+        }
+        waitsFor = () => "its entry nodes";
+        const entries = this.#entryNodes(join);
+        await network.join(entries);
+        if (oldNodes.holdsStart) await oldNodes.beforeStart();
+        if (storage) waitsFor = () => storage.waitsFor;
+        await storage?.discover();
+        node.start.isAlone = entries.length === 0 && !node.isLinkedByRouter;
+      });
       await Promise.all(Array.from(node.start.checks, (check) => check()));
       this.#hasJoined = true;
       waitsFor = () => listed([...this.#waiting().keys()]);

@@ -24,6 +24,8 @@ export interface IntroductionFields {
   contract?: string;
   /** Formats of the router and of the membership, or empty texts. */
   routing?: readonly string[];
+  release?: string;
+  starting?: true;
 }
 
 /** Returns true if a text is a valid node id. */
@@ -61,6 +63,9 @@ function introductionFault(of: Introduction): string | null {
   if (of.contract !== undefined && !isId(of.contract)) {
     return "its contract must be 1 to 64 printable ASCII characters";
   }
+  if (of.release !== undefined && !isId(of.release)) {
+    return "its release must be 1 to 64 printable ASCII characters";
+  }
   for (const name of [of.router, of.membership]) {
     if (name === undefined || isName(name)) continue;
     return "its router and its membership must be 1 to 64 printable characters each";
@@ -88,6 +93,8 @@ export function introductionFields(of: Introduction): IntroductionFields {
     ...(of.contract !== undefined && { contract: of.contract }),
     ...((of.router ?? of.membership) !== undefined &&
       { routing: [of.router ?? "", of.membership ?? ""] }),
+    ...(of.release !== undefined && { release: of.release }),
+    ...(of.isStarting && { starting: true }),
   };
 }
 
@@ -107,6 +114,8 @@ export function readIntroduction(fields: Fields): Introduction {
     ...(fields.has("contract") && { contract: fields.text("contract") }),
     ...(router !== "" && { router }),
     ...(membership !== "" && { membership }),
+    ...(fields.has("release") && { release: fields.text("release") }),
+    ...(fields.has("starting") && { isStarting: true }),
   };
   const fault = introductionFault(introduction);
   if (fault !== null) throw fields.error(fault);

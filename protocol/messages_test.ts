@@ -89,6 +89,8 @@ Deno.test("writeHello() and writeWelcome() stay within the limit with the longes
     contract: "x".repeat(64),
     router: "≥".repeat(64),
     membership: "≥".repeat(64),
+    release: "x".repeat(64),
+    isStarting: true,
   }));
   const first = { nonce: NONCE, expect: "x".repeat(64), introduction: said };
   const frame = writeHello(first, V1);
@@ -280,6 +282,7 @@ const OUT: Table = [
   [{ meta: new Uint8Array(513) }, "its metadata must be"],
   [{ maxMessage: 4095 }, "its longest message must be"],
   [{ maxMessage: 2 ** 30 + 1 }, "its longest message must be"],
+  [{ release: "" }, "its release must be"],
   [{ contract: "" }, "its contract must be"],
   [{ contract: "x".repeat(65) }, "its contract must be"],
 ];

@@ -87,11 +87,15 @@ export interface Introduction {
   readonly router?: string;
   /** Format of its membership's messages, with the same rules. */
   readonly membership?: string;
+  /** Its release of devts: 1 to 64 printable ASCII characters. Nodes refuse a peer without one. */
+  readonly release?: string;
+  /** `true` while it has not decided whether it may start. */
+  readonly isStarting?: true;
 }
 
 /** Reason for a refused connection. */
 export type RefusalCode =
-  /** The two nodes have no protocol version in common. */
+  /** The two nodes have no protocol version in common, or the release of one is too old. */
   | "version"
   /** The peer belongs to another cluster. */
   | "cluster"

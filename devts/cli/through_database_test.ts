@@ -169,7 +169,7 @@ test(
       url,
       "update pg_proc set prosrc = replace(prosrc, 'constant int = ', '') where pronamespace = 'staging'::regnamespace and proname = 'call'",
     );
-    await fails({}, ["--schema", "staging"], /older than 0.5.0. Pass --join/);
+    await fails({}, ["--schema", "staging"], /of an earlier release/);
     await server.crash();
     await fails({}, [], /PostgreSQL .* fails: .*Check that the database runs/);
   },

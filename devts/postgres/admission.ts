@@ -24,14 +24,12 @@ import {
 
 /** Interval of checks, in ms. */
 const INTERVAL = 200;
-/** Maximum number of addresses of a server that are dialled. */
-const MAX_ADDRESSES = 8;
 
 /** Another server, as the operation `admit` returns it. */
 export interface Other {
   readonly ticket: string;
   readonly id: string;
-  /** `null` for a server of version 0.4.0, which only a dial can test. */
+  /** `null` if only a heartbeat is left of it. */
   readonly proofs: readonly string[] | null;
   readonly addresses: readonly string[];
   /** Changes with each of its heartbeats. */
@@ -60,10 +58,7 @@ export const OTHERS: Shape<Other[]> = (value) =>
   ));
 
 /** The parts of a node that identify its cluster. */
-export type Applicant = Pick<
-  NodeInternals,
-  "security" | "isLinkedByRouter" | "knock"
->;
+export type Applicant = Pick<NodeInternals, "security">;
 
 /** The place of one server among those that use a database. */
 export class Admission {
@@ -134,11 +129,7 @@ export class Admission {
   async #judge(other: Other, first: Sight): Promise<Verdict> {
     const { ticket, proofs, seen, age } = other;
     const isRunning = seen !== first.seen;
-    if (proofs === null) {
-      // The row may be from the original of a copied database, whose servers nobody may dial.
-      if (isRunning) return await this.#knock(other);
-      return age < HEARTBEAT_TTL ? "pending" : "irrelevant";
-    }
+    if (proofs === null) return "irrelevant";
     const own = await this.#proofsOf(ticket);
     if (own.some((proof) => proofs.includes(proof))) {
       return age < HEARTBEAT_TTL ? "kin" : "irrelevant";
@@ -163,23 +154,6 @@ export class Admission {
     return await Promise.all(
       keys.map(async (key) => base64(await key.prove("database", salt))),
     );
-  }
-
-  async #knock({ id, addresses }: Other): Promise<Verdict> {
-    const { security, isLinkedByRouter, knock } = this.#node;
-    if (isLinkedByRouter) return "irrelevant";
-    const answers = new Set<string>();
-    const done = new AbortController();
-    Promise.allSettled(
-      addresses.slice(0, MAX_ADDRESSES).map(async (address) => {
-        if (answers.add(await knock(id, address)).has("linked")) done.abort();
-      }),
-    ).then(() => done.abort());
-    await pause(this.#context.clock, HEARTBEAT_TTL / 2, done.signal);
-    if (answers.has("linked")) return "kin";
-    // A dial tries only the first secret, and during a rotation it is the other end that gets through.
-    const hasOneSecret = (await security?.keyring?.keys())?.length === 1;
-    return answers.has("unproven") && hasOneSecret ? "stranger" : "irrelevant";
   }
 
   #refusal({ id, addresses: [address] }: Other): string {

@@ -20,15 +20,10 @@ import { backoff } from "@devts/routing/internal";
 import type { Call } from "./call.ts";
 import { despiteConflicts } from "./conflicts.ts";
 import type { Driver, Subscribe } from "./driver.ts";
-import {
-  codeOf,
-  type Failure,
-  failureOf,
-  messageOf,
-  UNKNOWN_OPERATION,
-} from "./failures.ts";
+import { codeOf, type Failure, failureOf, messageOf } from "./failures.ts";
 import { OTHER_INSTANCE } from "./migrations/002_instances.ts";
-import { prepareSchema } from "./prepare.ts";
+import { ATTACH } from "./migrations/007_releases.ts";
+import { OldServersError, prepareSchema } from "./prepare.ts";
 import {
   anything,
   boolean,
@@ -39,6 +34,7 @@ import {
   type Shape,
   tuple,
 } from "./results.ts";
+import { OLD_SERVER_TTL, VERSION } from "./schema.ts";
 import { SharedStatements } from "./shared_statements.ts";
 import { isUnavailable, type Shortcut, statementOf } from "./shortcuts.ts";
 
@@ -133,8 +129,7 @@ export class Database {
     this.instance = new Instance(context, {
       title: this.title,
       attach: (request) => this.#attach(request),
-      isRefusal: (error) =>
-        [OTHER_INSTANCE, UNKNOWN_OPERATION].includes(codeOf(error)),
+      isRefusal: (error) => codeOf(error) === OTHER_INSTANCE,
     });
     this.lease = new SharedLease(context);
     this.#shared = new SharedStatements({
@@ -156,6 +151,12 @@ export class Database {
   /** Resolves once the schema is there. If it is, this needs no right to create anything. */
   async open(signal: AbortSignal): Promise<void> {
     const key = {};
+    let hadOutage = false;
+    const afterOutage = async (): Promise<void> => {
+      if (hadOutage) await pause(this.#context.clock, OLD_SERVER_TTL, signal);
+      hadOutage = false;
+      signal.throwIfAborted();
+    };
     try {
       for (let attempt = 0;; attempt++) {
         signal.throwIfAborted();
@@ -165,6 +166,7 @@ export class Database {
             call: (op, args, shape) => this.#send({ op, shape }, args),
             read: (text) => this.#query(text, [], TIMEOUT),
             migrate: (text) => this.#query(text, [], MAX_PATIENCE * TIMEOUT),
+            afterOutage,
             warn: (line) => void this.#context.logger.warn(line),
           });
         } catch (cause) {
@@ -178,6 +180,7 @@ export class Database {
               { cause },
             );
           }
+          hadOutage = !(cause instanceof OldServersError);
           this.#failed(key, failure);
           await this.#pause(attempt, failure, signal);
         }
@@ -294,18 +297,13 @@ export class Database {
     // Some may still lead to the last instance.
     if (request.known > 0) this.reconnect();
     const [number, cause, isNew, lost, lossAge] = await this.#send(
-      { op: "attach", shape: ATTACHED },
+      { op: ATTACH, shape: ATTACHED },
       { ...request, features: [...this.features] },
     );
     // A logical replica lacks the triggers, and no write may reach it before them.
     if (this.usesLabels) {
       const stamp = { instance: number, run: request.run };
-      await this.#send({ op: "use_labels", shape: anything }, { stamp }).catch(
-        (error) => {
-          // A restored schema may be older than labels.
-          if (codeOf(error) !== UNKNOWN_OPERATION) throw error;
-        },
-      );
+      await this.#send({ op: "use_labels", shape: anything }, { stamp });
     }
     return { number, cause, isNew, lost, lossAge };
   }
@@ -365,7 +363,7 @@ export class Database {
     args: object,
     patience = 1,
   ): Promise<T> {
-    const text = JSON.stringify(args);
+    const text = JSON.stringify({ ...args, schema: VERSION });
     const time = patience * (TIMEOUT + (text.length + size) / BYTES_PER_MS);
     const sql = callSql(this.#schema);
     const rows = await this.#commit(sql, [op, text], time, op === HEARTBEAT);
@@ -499,10 +497,9 @@ export class Database {
   }
 }
 
-/** After the restore of an older schema, the answer is the result alone. */
 function withMark<T>(shape: Shape<T>): Shape<Marked<T>> {
   return (value) => {
-    const { mark, result = value } = propertiesOf(value);
+    const { mark, result } = propertiesOf(value);
     return [typeof mark === "string" ? mark : null, shape(result)];
   };
 }

@@ -5,7 +5,7 @@ import { createNode } from "@devts/devts";
 import { KeyedObject, objects } from "@devts/node/objects";
 import { Postgres, POSTGRES_BIN, sql } from "./_server.ts";
 import { postgres } from "./mod.ts";
-import { migrationSql } from "./schema.ts";
+import { migrationSql, VERSION } from "./schema.ts";
 
 class User extends KeyedObject {
   create(): void {
@@ -69,7 +69,10 @@ Deno.test({
         "select number from devts.instance",
       );
       const commit = (receipt: object): Promise<string> =>
-        call("version", { stamp: { instance: number, run: "r", receipt } })
+        call("version", {
+          stamp: { instance: number, run: "r", receipt },
+          schema: VERSION,
+        })
           .then(() => "made", String);
       await commit({ lane: "a", n: 1, last: 0 });
       const move = (last: number): Promise<string> =>

@@ -5,8 +5,10 @@ import {
   ConfigurationError,
   INCOMPLETE,
   messageOf,
+  PassingError,
 } from "./failures.ts";
 import {
+  anything,
   array,
   boolean,
   integer,
@@ -19,8 +21,11 @@ import {
   DEFAULT_SCHEMA,
   inspectionSql,
   migrationSql,
+  OLD_SERVERS,
   restoreRightsSql,
+  stillRunning,
   tablesOf,
+  USABLE_SINCE,
   VERSION,
 } from "./schema.ts";
 
@@ -34,6 +39,8 @@ export interface Statements {
   read(text: string): Promise<readonly unknown[]>;
   /** Runs a statement that may wait for locks. */
   migrate(text: string): Promise<unknown>;
+  /** Resolves once the servers that an outage has cut off have had the time to send a heartbeat. */
+  afterOutage(): Promise<void>;
   warn(line: string): void;
 }
 
@@ -51,13 +58,24 @@ interface Found {
 /** Matches the codes with which PostgreSQL refuses a second object of a name. */
 const DUPLICATE = /^(?:42(?:P06|P07|701|710|723)|23505)$/;
 
-/** Resolves once the schema is there. If it is, this needs no right to create anything. */
+/** The first version with the operation `list_servers`. */
+const LISTS_SERVERS = 4;
+
+/** Servers of an earlier release keep the upgrade of the schema back. */
+export class OldServersError extends PassingError {}
+
+/**
+ * Resolves once the schema is there. If it is, this needs no right to create anything.
+ *
+ * @throws {OldServersError} If the upgrade has to wait.
+ */
 export async function prepareSchema(
   schema: string,
   statements: Statements,
 ): Promise<void> {
   let found = await inspect(schema, statements);
   while (found.version < VERSION || found.isRenamed) {
+    await throwIfInUse(found, statements);
     const cause = await statements.migrate(migrationSql(schema))
       .then(() => null, (error: unknown) => error);
     if (cause === null) break;
@@ -88,6 +106,26 @@ export async function prepareSchema(
       }). Let an administrator run the SQL of \`devts schema\``,
     )
   );
+}
+
+/** The migration checks this too. But it takes a lock, needs more rights, and fills the log of the database if it fails. */
+async function throwIfInUse(
+  { version, isRenamed }: Found,
+  statements: Statements,
+): Promise<void> {
+  if (version === 0 || version >= USABLE_SINCE) return;
+  await statements.afterOutage();
+  if (version < LISTS_SERVERS || isRenamed) return;
+  const [servers] = await statements.call(
+    "list_servers",
+    {},
+    tuple(array(tuple(string, string, anything)), anything, anything),
+  );
+  const names = servers.map(([cluster, id]) =>
+    `"${id}" of cluster "${cluster}"`
+  );
+  if (names.length === 0) return;
+  throw new OldServersError(stillRunning(names.sort().join(", ")));
 }
 
 /** The server works with the rights as they are, so it starts even if it cannot change them. */
@@ -139,6 +177,7 @@ function explained(
   { version, isRenamed }: Found,
 ): unknown {
   const code = codeOf(cause);
+  if (code === OLD_SERVERS) return new OldServersError(messageOf(cause));
   if (DUPLICATE.test(code)) {
     const advice = version === 0
       ? "Pass another `schema`"

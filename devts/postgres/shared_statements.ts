@@ -5,7 +5,7 @@
 import type { Instance } from "@devts/node/internal";
 import type { Clock } from "@devts/routing";
 import type { Call } from "./call.ts";
-import { codeOf, failureOf, UNKNOWN_OPERATION } from "./failures.ts";
+import { codeOf, failureOf } from "./failures.ts";
 import { anything, array } from "./results.ts";
 import { sharedShortcut } from "./shortcuts.ts";
 
@@ -41,8 +41,6 @@ export class SharedStatements {
   #waiting = new Set<Waiting>();
   /** Set while the next statement is planned. It cancels a wait. */
   #cancel: (() => void) | null = null;
-  /** Number of the instance whose schema is too old for shared statements, as after a restore. */
-  #oldInstance: number | null = null;
 
   constructor(context: SharingContext) {
     this.#context = context;
@@ -51,9 +49,6 @@ export class SharedStatements {
   /** Makes the first attempt of a call that has an `order`. */
   async send<T>(call: Call<T>, order: string): Promise<T> {
     const { instance } = this.#context;
-    if (instance.number === this.#oldInstance) {
-      return await this.#context.send(call);
-    }
     const result = await new Promise((resolve, reject) => {
       this.#waiting.add({
         call: { ...call, shape: anything },
@@ -136,10 +131,8 @@ export class SharedStatements {
       const left = some.slice(results.length);
       if (left.length > 0) this.#waiting = new Set([...left, ...this.#waiting]);
     } catch (error) {
-      const isOld = codeOf(error) === UNKNOWN_OPERATION;
-      if (isOld) this.#oldInstance = this.#context.instance.number;
       // One call may be the cause, and each is idempotent.
-      const isOwn = isOld || failureOf(error).kind === "statement" ||
+      const isOwn = failureOf(error).kind === "statement" ||
         TIMEOUTS.includes(codeOf(error));
       for (const one of some) {
         if (isOwn) this.#sendAlone(one);

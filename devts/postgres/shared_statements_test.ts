@@ -116,24 +116,6 @@ Deno.test("the features of a node", async (test) => {
     await backend.close("");
   });
 
-  await test.step("send their calls alone after the restore of a schema that cannot share", async () => {
-    const { schema, backend, sent } = await featuresIn(database);
-    await database.sql(`do $$ begin execute replace(
-      pg_get_functiondef('${schema}.call'::regproc), 'when ''many''', 'when ''gone'''); end $$`);
-    const registers = backend.registers("r");
-    const changeTwo = async (prefix: string): Promise<boolean[]> => {
-      const both = [1, 2].map((n) =>
-        registers.change(prefix + n, 0, new Uint8Array(1))
-      );
-      return (await Promise.all(both)).map(({ isMade }) => isMade);
-    };
-    assertEquals(await changeTwo("a"), [true, true]);
-    sent.length = 0;
-    assertEquals(await changeTwo("b"), [true, true]);
-    assertEquals(sent, ["change_register", "change_register"]);
-    await backend.close("");
-  });
-
   await test.step({
     name: "go on while a transaction locks the fences of one of them",
     ignore: typeof database.source !== "string",

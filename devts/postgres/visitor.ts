@@ -12,7 +12,7 @@ import { OwnPool } from "./pool.ts";
 import { PostgresRelay } from "./relay/mod.ts";
 import { relayAddress } from "./relay/transport.ts";
 import { array, escaped, integer, string, tuple } from "./results.ts";
-import { DEFAULT_SCHEMA, RELAY_VERSION, schemasSql } from "./schema.ts";
+import { DEFAULT_SCHEMA, schemasSql, USABLE_SINCE } from "./schema.ts";
 import { parseUrl } from "./url.ts";
 
 /** A server with a recent heartbeat, or a command with an open inbox. */
@@ -110,11 +110,11 @@ function chooseSchema(
   const names = [...versions.keys()];
   const name = given ?? (names.length === 1 ? names[0] : undefined);
   const version = versions.get(name ?? "");
-  if (name !== undefined && (version ?? 0) >= RELAY_VERSION) return name;
+  if (name !== undefined && (version ?? 0) >= USABLE_SINCE) return name;
   const why = names.length === 0
     ? "no server of devts has used it. Check DATABASE_URL"
     : version === undefined
     ? `pass one of its schemas with --schema: ${names.join(", ")}`
-    : "its servers are older than 0.5.0. Pass --join ADDRESS and --cluster NAME";
+    : "its schema is that of an earlier release. Use the command line of that release, or upgrade the servers";
   throw new Error(`Cannot find the cluster in ${title}: ${why}`);
 }

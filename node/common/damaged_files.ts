@@ -1,5 +1,5 @@
 /**
- * What a node and its files tell each other about damage. Of its node, `Storage.open` gets only a logger, which also
+ * What a node and its files tell each other about damage and upgrades. Of its node, `Storage.open` gets only a logger, which also
  * passes through a storage of the application that wraps ours.
  */
 import type { StorageLogger } from "../storage/types.ts";
@@ -10,6 +10,8 @@ export interface FileUser {
   readonly acceptLoss: boolean;
   /** For the path of each damaged file, a sentence with the first finding and the remedy. */
   readonly damagedFiles: Map<string, string>;
+  /** Resolves once a file may get a version that earlier releases refuse. Rejects if the node closes first. */
+  beforeUpgrade(): Promise<void>;
 }
 
 /** The node of the logger of each feature. */

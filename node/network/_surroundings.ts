@@ -72,6 +72,7 @@ export class Surroundings {
         ...peer(id),
         addresses: this.announced.get(id) ?? [],
       })),
+    hasMetOldNode: () => false,
     candidates: () => this.candidates,
     addresses: () => this.own,
     bound: () => this.bound,

@@ -42,6 +42,8 @@ export interface BootstrapOptions extends SeedsOptions {
   readonly policy: SecurityPolicy;
   /** Returns the nodes that members report, and that are no members yet. */
   candidates(): ReadonlyMap<NodeId, Peer>;
+  /** Returns true if this node has refused one for its release. The log then says so. */
+  hasMetOldNode(): boolean;
 }
 
 /** A dial of a seed, and how it ended. */
@@ -216,7 +218,7 @@ export class Bootstrap {
       }
       throw new JoinError(message);
     }
-    if (addresses.length === 0) return;
+    if (addresses.length === 0 || this.#options.hasMetOldNode()) return;
     const reasons = new Set(
       attempts.map(({ address, result }) =>
         result.type === "failed"

@@ -33,6 +33,7 @@ import {
   type ReservedLink,
 } from "./link_admission.ts";
 import type { LocalPeer } from "./local_peer.ts";
+import type { OldNodes } from "./old_nodes.ts";
 import type { SecurityPolicy } from "./security.ts";
 
 /** Maximum number of refused connections that may close gracefully at the same time. */
@@ -79,6 +80,7 @@ export interface LinksOptions {
   readonly loop: LoopMonitor;
   readonly diagnostics: Diagnostics;
   readonly localPeer: LocalPeer;
+  readonly oldNodes: OldNodes;
 }
 
 /** A handshake after which both nodes want the link. */
@@ -178,10 +180,19 @@ export class Links {
     options: Omit<IntroduceOptions, "self" | "carrier">,
     patience?: number,
   ): Promise<Introduced> {
-    const { carrier } = connection;
+    const { carrier, remote } = connection;
+    const { oldNodes } = this.#options;
     return this.#handshakes.introduce(connection, {
       ...options,
-      self: () => this.#owner.introduce(connection),
+      self: () => ({
+        ...this.#owner.introduce(connection),
+        ...(oldNodes.isStarting && { isStarting: true }),
+      }),
+      admit: (peer, proven) => {
+        const addresses = dialableFrom(remote, peer.addresses);
+        return oldNodes.judge({ ...peer, addresses }, proven, options.role) ??
+          options.admit(peer, proven);
+      },
       ...(carrier !== undefined && { carrier }),
     }, patience);
   }

@@ -1,6 +1,7 @@
 import type { Address, Connection, Transport } from "@devts/transport";
 import type { Codec, Introduction } from "@devts/protocol";
 import type { Peer } from "@devts/routing";
+import { RELEASE } from "../behaviours/releases.ts";
 import { quoted } from "../common/options.ts";
 import { plainAddress, scopeOf, scopeOfRemote } from "./address.ts";
 import { MAX_ADDRESSES, OwnAddresses } from "./own_addresses.ts";
@@ -78,6 +79,7 @@ export class LocalPeer {
       ),
       meta: this.#meta,
       maxMessage,
+      release: RELEASE,
       ...(contract !== undefined && { contract }),
     };
   }

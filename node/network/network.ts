@@ -50,6 +50,7 @@ import { Links } from "./links.ts";
 import { Listeners } from "./listeners.ts";
 import { LocalPeer } from "./local_peer.ts";
 import { Members } from "./members.ts";
+import { OldNodes } from "./old_nodes.ts";
 import { OwnGrant } from "./own_grant.ts";
 import { Peers } from "./peers.ts";
 import { RouterCallbacks, type RouterServices } from "./router_callbacks.ts";
@@ -84,6 +85,7 @@ export class Network {
   readonly peers: Peers;
   readonly framer: Framer;
   readonly links: Links;
+  readonly oldNodes: OldNodes;
   readonly members: Members;
   readonly explainer: Explainer;
   readonly #context: NodeContext;
@@ -141,6 +143,14 @@ export class Network {
     const peers = this.peers = new Peers(clock, router);
     this.framer = new Framer(protocol);
     const handler = this.#handler = new LinkHandler(context);
+    const oldNodes = this.oldNodes = new OldNodes({
+      id,
+      clock,
+      diagnostics,
+      isMember: (id) => this.#membership.members.has(id),
+      dial: (id, address) => this.dial(id, address),
+    });
+    for (const voter of parts.voters ?? []) oldNodes.voters.add(voter);
     const links = this.links = new Links(handler, {
       id,
       clock,
@@ -152,6 +162,7 @@ export class Network {
       diagnostics,
       policy,
       localPeer,
+      oldNodes,
       wrap: parts.link,
       slowLink: parts.slowLink ?? "drop-newest",
     });
@@ -317,7 +328,11 @@ export class Network {
   }
 
   /** Dials entry nodes, or opens the links of the router. Returns how many nodes answered. */
-  async join(addresses: readonly Address[]): Promise<number> {
+  join(addresses: readonly Address[]): Promise<number> {
+    return this.oldNodes.search(() => this.#join(addresses));
+  }
+
+  async #join(addresses: readonly Address[]): Promise<number> {
     this.#services.reports.joining();
     try {
       const found = this.linking ? await this.#open(this.linking) : 0;
@@ -468,6 +483,7 @@ export class Network {
       dialer: this.#dialer,
       diagnostics,
       members: () => this.#membership.members.values(),
+      hasMetOldNode: () => this.oldNodes.running.length > 0,
       candidates: () => candidatesOf(this.#membership),
       addresses: () => this.localPeer.peer.addresses,
       bound: () => {
@@ -546,6 +562,7 @@ export class Network {
         missed: (from, count) => this.#services.losses.lostPackets(from, count),
         link: (event) => this.#handler.routerLinked(event),
         fault: (reason) => diagnostics.fault("link", new Error(reason), reason),
+        tooOld: (id) => this.oldNodes.met(id),
       },
     };
   }

@@ -45,7 +45,14 @@ export function inThread(path: string): Storage & Disposable {
   };
   return {
     async open({ cluster, name }) {
-      await ask({ op: "open", path, cluster, name, acceptLoss: false });
+      await ask({
+        op: "open",
+        path,
+        cluster,
+        name,
+        acceptLoss: false,
+        mayUpgrade: true,
+      });
       const list = (
         prefix: string,
         after?: string,

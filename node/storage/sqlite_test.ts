@@ -101,7 +101,7 @@ Deno.test("sqlite() rejects a file of a newer version, and does not change it", 
   assertEquals(error.reason, "version");
   assertEquals(
     messageOf(error),
-    `Cannot open ${path}: it has version 7, and this version of devts reads up to 1`,
+    `Cannot open ${path}: it has version 7, and this version of devts reads up to 2`,
   );
   assertEquals(await Deno.readFile(path), before);
 });

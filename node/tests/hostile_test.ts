@@ -7,6 +7,7 @@ import { VirtualClock } from "@devts/routing/testing";
 import { type Connection, frame } from "@devts/transport";
 import { tcp } from "@devts/transport/tcp";
 import { assert, assertEquals, assertMatch } from "@std/assert";
+import { RELEASE } from "../behaviours/releases.ts";
 import { eventually } from "./_support.ts";
 
 const CLUSTER = "hostile";
@@ -72,6 +73,7 @@ function introduce(
       addresses: [],
       meta: new Uint8Array(),
       maxMessage: MAX_MESSAGE,
+      release: RELEASE,
     }),
     admit: () => null,
   });

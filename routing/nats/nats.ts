@@ -198,7 +198,7 @@ class NatsRouter
 
   constructor(context: RouterContext, settings: NatsSettings) {
     const { counters } = this;
-    const root = `devts.${VERSION}.${tokenOf(settings.cluster)}`;
+    const root = `devts.1.${tokenOf(settings.cluster)}`;
     this.#context = context;
     this.#subjects = new Subjects(root, context.self.id);
     this.#epochs = new EpochCheck(context);
@@ -553,6 +553,9 @@ class NatsRouter
     const type = reader.u8();
     if (version !== VERSION || type < BROADCAST || type > GROUP) {
       this.counters.unknown++;
+      if (version < VERSION && type === ANNOUNCEMENT) {
+        this.#context.up.tooOld?.(from);
+      }
       return;
     }
     const incarnation = reader.u53();

@@ -5,8 +5,8 @@
 
 import { Writer } from "../common/bytes.ts";
 
-/** Version of the format. */
-export const VERSION = 1;
+/** Version of the format. NATS has no handshake, so this also keeps out the releases that are too old for a cluster. */
+export const VERSION = 2;
 
 /** A broadcast, with its sequence number. */
 export const BROADCAST = 1;

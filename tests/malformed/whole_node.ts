@@ -5,6 +5,7 @@
  * @module
  */
 
+import { RELEASE } from "@devts/node/internal";
 import { createNode, type Logger, type Node } from "@devts/devts";
 import {
   counter,
@@ -121,6 +122,7 @@ export class AttackedNode implements AsyncDisposable {
         addresses: [],
         meta: new Uint8Array(),
         maxMessage: 1_048_576,
+        release: RELEASE,
       }),
       admit: () => null,
     });

@@ -50,6 +50,7 @@ export function voterRegisters(
     );
   }
   const usedAt = internals.callsOf("use").line();
+  internals.node.expectVoters(voters);
   const check = copyCheckOf(scope);
   const open = (): Promise<StoredTable> =>
     storage?.open({ cluster, name }, scope.logger) ??

@@ -35,7 +35,6 @@ import {
 } from "../wire/object_messages.ts";
 import type { Outcome } from "../../types.ts";
 import type { Exchange, ExchangeEvents } from "../peers/exchange.ts";
-import { tooOld } from "../../behaviours/releases.ts";
 import type { CallRunner } from "../owner/calls/call_runner.ts";
 import { encodeError } from "../owner/replies.ts";
 import type { LeaseClock } from "../../common/lease_clock.ts";
@@ -275,12 +274,11 @@ export class CallChannel {
   }
 
   #readCalls(source: Uint8Array, from: string): void {
-    const { table, encoder, ownerClock, exchange, runner } = this.#context;
+    const { table, encoder, ownerClock, runner } = this.#context;
     const reader = new Reader(source);
     table.compare(from, readTableNumber(reader));
     const caller = readCaller(reader);
     const now = ownerClock.now();
-    const refusal = exchange.old.has(from) ? tooOld([from]) : null;
     const isGuest = internalsOf(this.#context.scope).isGuest(from);
     while (!reader.done) {
       let call = readCall(reader, caller);
@@ -290,9 +288,7 @@ export class CallChannel {
       let reply: Reply | Promise<Reply>;
       try {
         const args = encoder.decodeList(call.args);
-        reply = refusal !== null
-          ? runner.refuse(call, refusal)
-          : isGuest && call.method.includes(FOR_SERVERS)
+        reply = isGuest && call.method.includes(FOR_SERVERS)
           ? runner.refuse(call, "a guest cannot publish from a handler")
           : carrier
           ? this.#executeCarried(carrier, call, args, now)

@@ -16,7 +16,6 @@ import type { Coordination } from "../../coordination/types.ts";
 import type { Storage } from "../../storage/types.ts";
 import { Exchange, type ExchangeEvents } from "../peers/exchange.ts";
 import { TIMES } from "./host.ts";
-import { OldNodes } from "../peers/old_nodes.ts";
 import { DiskPlacement } from "../placement/disk_placement.ts";
 import { HostMonitor } from "../placement/host_monitor.ts";
 import { SharedTable, type TableFollower } from "../placement/shared_table.ts";
@@ -64,7 +63,6 @@ class StandInHost implements StandIn, TableFollower {
   readonly #exchange: Exchange;
   readonly #table: SharedTable;
   readonly #hosts: HostMonitor;
-  readonly #oldNodes: OldNodes;
   /** `null` until the storage is open. */
   #placement: DiskPlacement | null = null;
 
@@ -75,15 +73,7 @@ class StandInHost implements StandIn, TableFollower {
   ) {
     this.#scope = scope;
     this.#coordination = coordination;
-    this.#oldNodes = new OldNodes({
-      scope,
-      isTransient: true,
-      isConnected: () => true,
-      isHost: () => false,
-      onChange: () => this.#hosts.changed(),
-      onRefused: (why) => scope.logger.error(why),
-    });
-    const exchange = this.#exchange = new Exchange(scope, this.#oldNodes.ids);
+    const exchange = this.#exchange = new Exchange(scope);
     this.#table = new SharedTable({ scope, exchange, coordination });
     this.#hosts = new HostMonitor(scope, exchange);
     const opening = DiskPlacement.open({
@@ -145,8 +135,6 @@ class StandInHost implements StandIn, TableFollower {
     this.#exchange.on(PING, (reader) => reader.done ? null : () => {});
     this.follow();
     await usable(this.#coordination);
-    await this.#oldNodes.decided();
-    if (this.#oldNodes.isRefused) return;
     await placement.join();
     while (!draining.aborted) {
       const current = table.current ?? await table.read();

@@ -20,7 +20,6 @@ import {
   FROM_GUESTS,
   readMessage,
   TO_GUESTS,
-  WITH_OLD_NODES,
   writeMessage,
 } from "../wire/object_messages.ts";
 
@@ -31,8 +30,6 @@ export interface ExchangeEvents {
   /** Calls, and replies to them: see `call_channel.ts`. */
   c(calls: Wire): void;
   r(replies: Wire): void;
-  /** Is never sent. A host handles it to announce that it was there before the old nodes: see `old_nodes.ts`. */
-  refuses(): void;
 }
 
 /** Writes the body of a message. */
@@ -69,8 +66,6 @@ export class Exchange {
   readonly maxBody: number;
   readonly clock: Clock;
   readonly packer: Packer;
-  /** The members with an old release, which count as down. */
-  readonly old: ReadonlySet<string>;
   /** Number of messages that could not be read. */
   malformed = 0;
   readonly #scope: Scope<ExchangeEvents>;
@@ -83,8 +78,7 @@ export class Exchange {
   #cancelSweep: (() => void) | null = null;
   #isClosed = false;
 
-  constructor(scope: Scope<ExchangeEvents>, old: ReadonlySet<string>) {
-    this.old = old;
+  constructor(scope: Scope<ExchangeEvents>) {
     this.#scope = scope;
     this.#internals = internalsOf(scope);
     this.clock = scope.clock;
@@ -150,7 +144,6 @@ export class Exchange {
 
   #maySend(to: string, kind: number): boolean {
     return this.#scope.members.has(to) &&
-      (WITH_OLD_NODES.has(kind) || !this.old.has(to)) &&
       (TO_GUESTS.has(kind) || !this.#internals.isGuest(to));
   }
 
@@ -213,7 +206,6 @@ export class Exchange {
   }
 
   #handle(kind: number, id: number, body: Reader, from: string): void {
-    if (this.old.has(from) && !WITH_OLD_NODES.has(kind)) return;
     const answer = (result: Body | null): void => {
       if (result !== null && id !== 0) this.#add(from, ANSWER, id, result);
     };

@@ -57,10 +57,10 @@ export class Liveness {
     });
   }
 
-  /** Returns true if a node is a member, neither a guest nor old, and answers, as far as this node knows. */
+  /** Returns true if a node is a member, is no guest, and answers, as far as this node knows. */
   has(node: string): boolean {
     return this.#scope.members.has(node) && !this.#silent.has(node) &&
-      !internalsOf(this.#scope).isGuest(node) && !this.#exchange.old.has(node);
+      !internalsOf(this.#scope).isGuest(node);
   }
 
   /** Resolves to true if a node can own objects. */

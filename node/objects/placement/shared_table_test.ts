@@ -70,7 +70,7 @@ function startTable(world: World) {
   const { node } = world.add("n0");
   const one = node.use("one", coordination({ registers: memoryRegisters() }));
   const table = node.use("notes", (scope: Scope<ExchangeEvents>) => {
-    const exchange = new Exchange(scope, new Set());
+    const exchange = new Exchange(scope);
     return new SharedTable({ scope, exchange, coordination: one });
   });
   const setHosts = (...hosts: readonly string[]): Promise<boolean> =>

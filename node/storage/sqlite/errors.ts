@@ -10,6 +10,8 @@ export interface Failure {
   readonly damage?: string;
   /** The key of a row with a wrong checksum. */
   readonly key?: string | undefined;
+  /** Is set for an {@linkcode UpgradeNeeded}. */
+  readonly upgrade?: { readonly hasLostCommits: boolean };
 }
 
 /** A failure with its kind, which an answer can carry to the other thread. */
@@ -19,6 +21,17 @@ export class Refusal extends Error {
   constructor(failure: StorageFailure, message: string) {
     super(message);
     this.failure = failure;
+  }
+}
+
+/** A file is of an earlier version, and was closed again without a commit. */
+export class UpgradeNeeded extends Refusal {
+  /** `true` if its log had lost commits. It no longer shows that. */
+  readonly hasLostCommits: boolean;
+
+  constructor(hasLostCommits: boolean) {
+    super("version", "it is of an earlier version");
+    this.hasLostCommits = hasLostCommits;
   }
 }
 
@@ -61,6 +74,10 @@ export function explain(error: unknown): Failure {
   if (error instanceof Damage) {
     const { failure, message, advice, key } = error;
     return { failure, message, damage: advice, key };
+  }
+  if (error instanceof UpgradeNeeded) {
+    const { failure, message, hasLostCommits } = error;
+    return { failure, message, upgrade: { hasLostCommits } };
   }
   if (error instanceof Refusal) {
     return { failure: error.failure, message: error.message };

@@ -4,8 +4,8 @@ import { Damage, Refusal } from "./errors.ts";
 
 /** "devt" in ASCII, in the header of every file of this storage. */
 const APPLICATION_ID = 0x64657674;
-/** Version of the tables in a file. */
-const VERSION = 1;
+/** Version of a file. Version 1 has the same tables, but its releases must not use what this one has stored. */
+const VERSION = 2;
 /** Maximum size of the write-ahead log after its pages have been copied, in bytes. */
 const LOG_SIZE = 8_388_608;
 /** Maximum number of pages that are checked when a file is opened. It takes up to 0.2 s. */
@@ -60,6 +60,16 @@ function isNew(opened: DatabaseSync): boolean {
     "version",
     `it has version ${version}, and this version of devts reads up to ${VERSION}`,
   );
+}
+
+/** Returns true if an earlier release can still open a file. */
+export function needsUpgrade(opened: DatabaseSync): boolean {
+  return pragma(opened, "user_version") < VERSION;
+}
+
+/** Makes earlier releases refuse a file. Must be called in a transaction. */
+export function upgrade(opened: DatabaseSync): void {
+  if (needsUpgrade(opened)) opened.exec(`PRAGMA user_version = ${VERSION}`);
 }
 
 /**
