@@ -156,10 +156,12 @@ function untilEmpty(queue: Server[Backlog]): Promise<void> {
 
 /** About a quarter of the tickets had got their state in upper case. */
 async function checkRelabelling({ tickets }: Server): Promise<void> {
-  const searches = [{ state: "OPEN" }, { state: "PAID" }, { state: "open" }, {
-    seller: "s0",
-    state: "PAID",
-  }];
+  const searches = [
+    { state: "OPEN" },
+    { state: "PAID" },
+    { state: "open" },
+    { seller: "s0", state: "PAID" },
+  ];
   assertEquals(
     await Promise.all(
       searches.map((labels) => answer(() => tickets.count(labels))),
@@ -230,10 +232,10 @@ async function checkStoredRuns(
     parcels.list("failed"),
     ({ id, handling }) => [id, handling],
   );
-  assertEquals(children.sort(), [["failed", undefined], [
-    "handled",
-    "handled",
-  ]]);
+  assertEquals(children.sort(), [
+    ["failed", undefined],
+    ["handled", "handled"],
+  ]);
   assertEquals(await charges.retryAll(), 0);
   const { cause } = await assertRejects(() => checkout.result("failed"), Error);
   assertEquals(fieldsOf(cause), [true, "broken", 3]);

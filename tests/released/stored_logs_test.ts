@@ -111,10 +111,11 @@ async function checkCompacted({ prices }: Server, copy: Copy): Promise<void> {
   const base = range(0, PRICES).filter((n) => n % 10 !== 0).map((
     n,
   ): Price => [`item ${n}`, 1_000 + n]);
-  const changes: Price[] = [["item 1", undefined], ["item 2", 2], [
-    "item 10",
-    10,
-  ]];
+  const changes: Price[] = [
+    ["item 1", undefined],
+    ["item 2", 2],
+    ["item 10", 10],
+  ];
   if (copy === DUMP) changes.push(["item 3", undefined]);
   const messages = (options: ReadOptions): Promise<Price[]> =>
     Array.fromAsync(
