@@ -427,9 +427,10 @@ Deno.test("sqlite() shares a file with the same path, and opens it again while i
   const closing = tables.map((table) => table.close());
   const again = await Promise.all(names.map(open));
   await Promise.all(closing);
-  assertEquals(await Promise.all(again.map(read)), [[row("a", 0)], [
-    row("a", 1),
-  ]]);
+  assertEquals(await Promise.all(again.map(read)), [
+    [row("a", 0)],
+    [row("a", 1)],
+  ]);
   await Promise.all(again.map((table) => table.close()));
 });
 
@@ -488,14 +489,14 @@ Deno.test("a backup of sqlite() has no trace of deleted rows", async () => {
   const storage = sqlite(`${temporary.path}/state.db`);
   const table = await storage.open(IDENTITY);
   const value = new TextEncoder().encode("secret ".repeat(5_000));
-  await table.commit([{ key: "long", value }, {
-    key: "short",
-    value: value.slice(0, 7),
-  }]);
-  await table.commit([{ key: "long", value: null }, {
-    key: "short",
-    value: null,
-  }]);
+  await table.commit([
+    { key: "long", value },
+    { key: "short", value: value.slice(0, 7) },
+  ]);
+  await table.commit([
+    { key: "long", value: null },
+    { key: "short", value: null },
+  ]);
   await storage.backup(`${temporary.path}/copy.db`);
   await table.close();
   const copy = await Deno.readTextFile(`${temporary.path}/copy.db`);

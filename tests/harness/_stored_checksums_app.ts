@@ -64,8 +64,8 @@ interface Kit {
   readonly step: Step & { race?(steps: object): Promise<unknown> };
   act(name: string, options?: StepOptions): Promise<string>;
   undo(name: string): Promise<string>;
-  job(name: string, options?: { delay: number }): Promise<string>;
-  shieldedJob(name: string, options?: { delay: number }): Promise<string>;
+  job(name: string, options?: { delay?: number }): Promise<string>;
+  shieldedJob(name: string, options?: { delay?: number }): Promise<string>;
   child(plan: Plan): Promise<unknown>;
   book(name: string): Promise<number>;
 }

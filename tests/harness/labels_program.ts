@@ -50,11 +50,9 @@ const commands: Record<string, (args: never) => unknown> = {
     ];
   },
   keys: async () => (await Array.fromAsync(orders.keys())).sort(),
-  owned: () => orders.counters.ownedPartitions,
   relabelled: () => orders.counters.relabelled,
   backup: (path: string) => backup(node, path),
   restore: (path: string) => restore(node, path, { overwrite: true }),
-  drain: () => node.drain(),
 };
 
 for await (const line of createInterface({ input: process.stdin })) {

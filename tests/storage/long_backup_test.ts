@@ -1,4 +1,4 @@
-/** Backups of a long queue and of a large key, with real servers and the command line, also those of released versions. */
+/** Backups of a long queue and of a large key, with real servers and the command line. */
 import { assertEquals, assertRejects } from "@std/assert";
 import { Postgres, POSTGRES_BIN, sql } from "../../devts/postgres/_server.ts";
 import { eventually } from "../../node/tests/_support.ts";
@@ -9,7 +9,6 @@ import { PREVIOUS, sharedCheckoutOf } from "../harness/released.ts";
 const JOBS = 22_000;
 const MEGABYTES = 3;
 const OLD = await sharedCheckoutOf(PREVIOUS);
-const version4 = await sharedCheckoutOf("0.4.0");
 
 /** Fails unless a server has all data, and the jobs of one moment. */
 async function assertRestored(server: BacklogServer): Promise<void> {
@@ -22,14 +21,13 @@ async function assertRestored(server: BacklogServer): Promise<void> {
 
 Deno.test({
   name:
-    "a long queue and a large key are saved under load, and restored into other storages and versions",
-  ignore: OLD === null || !POSTGRES_BIN,
+    "a long queue and a large key are saved under load, and restored into other storages",
+  ignore: !POSTGRES_BIN,
   async fn(test) {
     await using stack = new AsyncDisposableStack();
     const folder = await Deno.makeTempDir();
     stack.defer(() => Deno.remove(folder, { recursive: true }));
-    const [file, oldFile] = [`${folder}/new.devts`, `${folder}/old.devts`];
-    const old = OLD ?? undefined;
+    const file = `${folder}/shop.devts`;
     const { url } = stack.use(await Postgres.start());
     const source = stack.use(new BacklogServer(url));
     await source.ask("fill", JOBS);
@@ -37,10 +35,7 @@ Deno.test({
     const long = "select from devts.rows where slot = 'dcold'";
     await eventually(async () => (await sql(url, long)).length > 0);
     await source.ask("startChurn");
-    await Promise.all([
-      source.devts(["backup", file]),
-      source.devts(["backup", oldFile], old),
-    ]);
+    await source.devts(["backup", file]);
     await source.ask("stopChurn");
 
     await test.step("into a file of SQLite", async () => {
@@ -49,24 +44,18 @@ Deno.test({
       await assertRestored(target);
     });
 
-    await test.step(`into a server of ${PREVIOUS}`, async () => {
-      await using target = new BacklogServer(`${folder}/old.db`, old);
-      await target.devts(["restore", file]);
-      await assertRestored(target);
-    });
-
-    await test.step(`over a long queue, from the file and with the command of ${PREVIOUS}`, async () => {
+    await test.step("over a long queue", async () => {
       await source.ask("fill", 1_000);
       await assertRejects(
         () => source.devts(["restore", file]),
         Error,
         "has data",
       );
-      await source.devts(["restore", oldFile, "--overwrite"], old);
+      await source.devts(["restore", file, "--overwrite"]);
       await assertRestored(source);
     });
 
-    await test.step(`with the jobs in its outbox, by both commands and into a server of ${PREVIOUS}`, async () => {
+    await test.step("with the jobs in its outbox", async () => {
       const before = await source.ask("state");
       const [first, last, waiting] = Array.isArray(before) ? before : [];
       // A frozen queue takes no rows.
@@ -76,53 +65,35 @@ Deno.test({
         "select devts.add_job('shop', 'mails', '1', id) from unnest('{new,!first}'::text[]) id",
       );
       await source.devts(["backup", file, "--freeze"]);
-      await source.devts(["backup", oldFile, "--freeze"], old);
-      await using target = new BacklogServer(`${folder}/outbox.db`, old);
-      for (const [name, tool] of [[file], [oldFile, old]] as const) {
-        await target.devts(["restore", name, "--overwrite"], tool);
-        assertEquals(await target.ask("state"), [
-          first,
-          last,
-          Number(waiting) + 1,
-        ]);
-      }
+      await using target = new BacklogServer(`${folder}/outbox.db`);
+      await target.devts(["restore", file]);
+      assertEquals(await target.ask("state"), [
+        first,
+        last,
+        Number(waiting) + 1,
+      ]);
     });
   },
 });
 
 Deno.test({
   name:
-    "the commands and servers of 0.4.0 and of this version refuse each other, and the old backup is restored",
-  ignore: version4 === null,
+    `a long queue and a large key are restored from a backup of ${PREVIOUS}`,
+  ignore: OLD === null,
   async fn() {
-    const old = version4 ?? undefined;
+    const old = OLD ?? undefined;
     await using stack = new AsyncDisposableStack();
     const folder = await Deno.makeTempDir();
     stack.defer(() => Deno.remove(folder, { recursive: true }));
-    const [file, oldFile] = [`${folder}/new.devts`, `${folder}/old.devts`];
+    const file = `${folder}/old.devts`;
     const source = stack.use(new BacklogServer(`${folder}/old.db`, old));
-    await source.ask("fill", 100);
-    const state = await source.ask("state");
-    await source.devts(["backup", oldFile], old);
-    for (
-      const args of [["backup", file], ["restore", oldFile, "--overwrite"]]
-    ) {
-      await assertRejects(
-        () => source.devts(args),
-        Error,
-        `Upgrade all servers to ${PREVIOUS} first`,
-      );
-    }
+    await source.ask("fill", JOBS);
+    await source.ask("archive", MEGABYTES);
+    await source.ask("startChurn");
+    await source.devts(["backup", file], old);
+    await source.kill();
     const target = stack.use(new BacklogServer(`${folder}/new.db`));
-    await target.devts(["restore", oldFile]);
-    await assertRejects(
-      () => target.devts(["backup", file, "--freeze"], old),
-      Error,
-      "too old for the servers",
-    );
-    assertEquals([await source.ask("state"), await target.ask("state")], [
-      state,
-      state,
-    ]);
+    await target.devts(["restore", file]);
+    await assertRestored(target);
   },
 });

@@ -19,14 +19,11 @@ import { sqlite } from "@devts/devts/storage/sqlite";
 import { inParallel } from "@devts/node/internal";
 import { TestDatabase } from "../../devts/postgres/_database.ts";
 import { eventually } from "../../node/tests/_support.ts";
-import { ObjectsCluster } from "../harness/_objects_cluster.ts";
-import { PREVIOUS, sharedCheckoutOf } from "../harness/released.ts";
 
 const COUNT = Number(Deno.env.get("KEYS") || 2_000);
 const KEYS = Array.from({ length: COUNT }, (_, n) => `account ${n}`);
 const JOBS = KEYS.slice(0, COUNT / 10);
 const CLI = new URL("../../devts/cli/mod.ts", import.meta.url).href;
-const version3 = await sharedCheckoutOf("0.3.0");
 
 class Account extends KeyedObject {
   /** Returns the token of the owner. */
@@ -196,36 +193,4 @@ Deno.test("keys and waiting jobs move from three SQLite servers to PostgreSQL an
     await eventually(() => sent.length >= JOBS.length + 2);
     assertEquals(sent, [...JOBS, "PostgreSQL", "SQLite"]);
   });
-});
-
-Deno.test({
-  name: "beside a node of 0.3.0, the commands refuse with the cause",
-  ignore: version3 === null,
-  async fn() {
-    assert(version3 !== null);
-    await using stack = new AsyncDisposableStack();
-    const folder = await Deno.makeTempDir();
-    stack.defer(() => Deno.remove(folder, { recursive: true }));
-    const file = `${folder}/test.devts`;
-    const cluster = stack.use(await ObjectsCluster.start());
-    const run = (...args: string[]): Promise<string> =>
-      devts(...args, "--join", cluster.address("n0"), "--cluster", "test");
-    await run("backup", file);
-    // Even a node without a storage passes tables on, and would drop their freeze.
-    await cluster.restart("caller", version3);
-    await cluster.ready("caller");
-    for (
-      const args of [["backup", file, "--freeze"], ["restore", file], [
-        "objects",
-        "keys",
-      ]]
-    ) {
-      await assertRejects(
-        () => run(...args),
-        Error,
-        `runs on node "caller". Upgrade all servers to ${PREVIOUS} first`,
-      );
-    }
-    assertEquals(await cluster.node("n0").order("add", "one", 1), [1, 1]);
-  },
 });

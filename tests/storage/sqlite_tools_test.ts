@@ -164,11 +164,12 @@ for (const [name, runtime] of Object.entries(RUNTIMES)) {
     async fn() {
       const old = (): string[] => deno(previous ?? ROOT, "-A");
       await using site = new Site(runtime);
-      const first = await site.first();
-      assertMatch((await site.start(old)).state, IN_USE);
-      await first.ask("close");
-      const second = await site.start(old);
+      const first = await site.start(old);
       assertMatch((await site.start()).state, IN_USE);
+      assertEquals(await first.ask("set a"), "done");
+      await first.ask("close");
+      const second = await site.start();
+      assertMatch((await site.start(old)).state, IN_USE);
       assertEquals(await second.ask("set b"), "done");
       assertEquals(await site.keysAfterCrash(), ["a", "b"]);
     },
@@ -176,16 +177,17 @@ for (const [name, runtime] of Object.entries(RUNTIMES)) {
 
   Deno.test({
     name:
-      `${name}: rows get checksums after an upgrade from 0.7.0, also after a rollback`,
+      `${name}: rows get checksums after an upgrade from 0.7.0, also after its rollback from ${PREVIOUS}`,
     ignore: WITHOUT_SUMS === null,
     async fn() {
       await using site = new Site(runtime);
-      for (const added of ["b", "c"]) {
+      const runs = { b: () => deno(previous ?? ROOT, "-A"), c: runtime };
+      for (const [added, next] of Object.entries(runs)) {
         const old = await site.start(() => deno(WITHOUT_SUMS ?? ROOT, "-A"));
         assertEquals(await old.ask("change a"), "done");
         assertEquals(await old.ask(`set ${added}`), "done");
         await old.kill();
-        const upgraded = await site.start();
+        const upgraded = await site.start(next);
         assertMatch(await upgraded.ask("keys"), /^a,b/);
         await eventually(() => {
           using tool = site.tool();
@@ -199,21 +201,17 @@ for (const [name, runtime] of Object.entries(RUNTIMES)) {
   });
 
   Deno.test({
-    name: `${name}: of a server and one of 0.5.0, only one commits`,
+    name: `${name}: a server of 0.5.0 refuses a file whose lock was lost`,
     ignore: OLD === null,
     async fn() {
-      const old = (): string[] => deno(OLD ?? ROOT, "-A");
       await using site = new Site(runtime);
       const first = await site.first();
-      assertMatch((await site.start(old)).state, IN_USE);
-      const second = await site.beside(first, "", old);
-      assertEquals(await second.ask("set b"), "done");
-      assertMatch(await first.ask("set late"), NOT_OWN);
-      assertEquals(await second.ask("set c"), "done");
-      await second.kill();
-      assertMatch(await first.ask("set later"), /another server has opened it/);
-      await first.ask("close");
-      assertEquals(await site.keysAfterCrash(), ["a", "b", "c"]);
+      await first.dropLocks("");
+      const second = await site.start(() => deno(OLD ?? ROOT, "-A"));
+      first.resume();
+      assertMatch(second.state, /^refused: /);
+      assertEquals(await first.ask("set b"), "done");
+      assertEquals(await site.keysAfterCrash(), ["a", "b"]);
     },
   });
 }

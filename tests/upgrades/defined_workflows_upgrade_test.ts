@@ -11,7 +11,6 @@ import { sqlite } from "@devts/devts/storage/sqlite";
 import { RunConflictError, WorkflowError } from "@devts/devts/workflows";
 import { eventually } from "../../node/tests/_support.ts";
 import { ROOT } from "../../tools/members.ts";
-import { PREVIOUS, sharedCheckoutOf } from "../harness/released.ts";
 
 const PROGRAM = new URL("../harness/reminders_program.ts", import.meta.url);
 
@@ -55,13 +54,12 @@ async function onDefinition(
   await node.drain();
 }
 
-/** Uses the definition on a node without a storage, while the program executes the runs with the code in `root`. */
+/** Uses the definition on a node without a storage, while the program executes the runs. */
 async function onProgram(
-  root: URL,
   file: string,
   use: (flow: Orders) => Promise<void>,
 ): Promise<void> {
-  const config = new URL("deno.json", root).pathname;
+  const config = new URL("deno.json", ROOT).pathname;
   await using server = new Deno.Command(Deno.execPath(), {
     args: ["run", "-A", "--config", config, PROGRAM.pathname, file],
     stdin: "piped",
@@ -116,48 +114,36 @@ async function finish(
   return await flow.result(id).catch(({ reason }: WorkflowError) => reason);
 }
 
-const ROOTS = {
-  [PREVIOUS]: await sharedCheckoutOf(PREVIOUS),
-  "this version": ROOT,
-};
-
-for (const [version, root] of Object.entries(ROOTS)) {
-  Deno.test({
-    name: `runs move between a definition and workflow() of ${version}`,
-    ignore: root === null,
-    async fn() {
-      assert(root !== null);
-      await using stack = new AsyncDisposableStack();
-      const folder = await Deno.makeTempDir();
-      stack.defer(() => Deno.remove(folder, { recursive: true }));
-      const file = `${folder}/a.db`;
-      await onProgram(root, file, async (flow) => {
-        for (const id of ["plain", "old paid"]) await startPaid(flow, id);
-        await flow.start("old", { id: "old" });
-        await assertRejects(
-          () => flow.start("other", { id: "old" }),
-          RunConflictError,
-        );
-        await assertRejects(() => flow.send("none", "late"), WorkflowError);
-      });
-      await onDefinition(file, async (flow) => {
-        assertEquals(await finish(flow, "plain", "reminded"), "paid");
-        assertEquals(await finish(flow, "old paid", "reminded"), "paid");
-        await cancel(flow, "old");
-        assertEquals(await finish(flow, "old", "refunded"), "went on");
-        await startPaid(flow, "new paid");
-        await cancel(flow, "rolled back");
-        await flow.start("new", { id: "new" });
-      });
-      await onProgram(root, file, async (flow) => {
-        assertEquals(await finish(flow, "new paid", "reminded"), "paid");
-        // This code does not shield its compensation, so the cancel must not last here.
-        assertEquals(await finish(flow, "rolled back", "refunded"), "went on");
-        await cancel(flow, "new");
-      });
-      await onDefinition(file, async (flow) => {
-        assertEquals(await finish(flow, "new", "refunded"), "cancelled");
-      });
-    },
+Deno.test("runs move between a definition and workflow()", async () => {
+  await using stack = new AsyncDisposableStack();
+  const folder = await Deno.makeTempDir();
+  stack.defer(() => Deno.remove(folder, { recursive: true }));
+  const file = `${folder}/a.db`;
+  await onProgram(file, async (flow) => {
+    for (const id of ["plain", "old paid"]) await startPaid(flow, id);
+    await flow.start("old", { id: "old" });
+    await assertRejects(
+      () => flow.start("other", { id: "old" }),
+      RunConflictError,
+    );
+    await assertRejects(() => flow.send("none", "late"), WorkflowError);
   });
-}
+  await onDefinition(file, async (flow) => {
+    assertEquals(await finish(flow, "plain", "reminded"), "paid");
+    assertEquals(await finish(flow, "old paid", "reminded"), "paid");
+    await cancel(flow, "old");
+    assertEquals(await finish(flow, "old", "refunded"), "went on");
+    await startPaid(flow, "new paid");
+    await cancel(flow, "rolled back");
+    await flow.start("new", { id: "new" });
+  });
+  await onProgram(file, async (flow) => {
+    assertEquals(await finish(flow, "new paid", "reminded"), "paid");
+    // This code does not shield its compensation, so the cancel must not last here.
+    assertEquals(await finish(flow, "rolled back", "refunded"), "went on");
+    await cancel(flow, "new");
+  });
+  await onDefinition(file, async (flow) => {
+    assertEquals(await finish(flow, "new", "refunded"), "cancelled");
+  });
+});

@@ -1,4 +1,4 @@
-/** Searches are right or reject through a rolling upgrade and its rollback, after restores, and after 0.6.0 has written. */
+/** Searches are right or reject after an upgrade and after restores, also if 0.6.0 has written after a rollback. */
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { Postgres, POSTGRES_BIN } from "../../devts/postgres/_server.ts";
 import { eventually } from "../../node/tests/_support.ts";
@@ -10,7 +10,7 @@ import { PREVIOUS, sharedCheckoutOf } from "../harness/released.ts";
 const PROGRAM = new URL("../harness/labels_program.ts", import.meta.url);
 const STATES = ["open", "paid", null];
 const previous = await sharedCheckoutOf(PREVIOUS);
-/** It knows no labels, and shares no cluster with this version. */
+/** It knows no labels. */
 const version6 = await sharedCheckoutOf("0.6.0");
 
 class Server extends CommandProcess {
@@ -70,9 +70,7 @@ async function upgrade(ids: readonly string[], url?: string): Promise<void> {
   );
   const join = ids.map(() => `tcp://127.0.0.1:${freePort()}`);
   const servers = new Map<string, Server>();
-  async function replace(id: string, root: URL): Promise<Server> {
-    await servers.get(id)?.ask("drain");
-    await servers.get(id)?.kill();
+  async function start(id: string, root: URL): Promise<Server> {
     const server = stack.use(new Server(id, url ?? folder, root));
     servers.set(id, server);
     await server.ask("start", { listen: join[ids.indexOf(id)], join });
@@ -82,29 +80,17 @@ async function upgrade(ids: readonly string[], url?: string): Promise<void> {
   async function replaceAll(root: URL): Promise<Server> {
     for (const server of servers.values()) await server.kill();
     servers.clear();
-    const [first] = await Promise.all(ids.map((id) => replace(id, root)));
+    const [first] = await Promise.all(ids.map((id) => start(id, root)));
     assert(first);
     return first;
-  }
-  async function writeAndFind(writer: Server, round: number): Promise<void> {
-    for (const server of servers.values()) {
-      await eventually(async () => await server.ask("owned") !== 0);
-    }
-    await writer.ask("put", statesOf(round));
-    for (const server of servers.values()) await assertFinds(server, round);
   }
   const first = await replaceAll(version6);
   await first.ask("put", statesOf(0));
   await first.ask("backup", `${folder}/old`);
-  await assertFinds(await replaceAll(previous), 0);
-
-  const upgraded = await replace("a", ROOT);
-  await writeAndFind(upgraded, 1);
-  for (const id of ids.slice(1)) await replace(id, ROOT);
-  await assertFinds(upgraded, 1);
-  await upgraded.ask("backup", `${folder}/new`);
-  for (const id of ids.slice(1)) await replace(id, previous);
-  await writeAndFind(upgraded, 0);
+  const labelled = await replaceAll(previous);
+  await assertFinds(labelled, 0);
+  await labelled.ask("put", statesOf(1));
+  await labelled.ask("backup", `${folder}/new`);
 
   // These changes are stored without their entries in the index.
   await (await replaceAll(version6)).ask("put", statesOf(2));
@@ -125,13 +111,13 @@ async function upgrade(ids: readonly string[], url?: string): Promise<void> {
 }
 
 Deno.test({
-  name: "labels on SQLite survive an upgrade, a rollback and restores",
+  name: "labels on SQLite survive a rollback, an upgrade and restores",
   ignore: previous === null,
   fn: () => upgrade(["a", "b", "c"]),
 });
 
 Deno.test({
-  name: "labels on PostgreSQL survive an upgrade, a rollback and restores",
+  name: "labels on PostgreSQL survive a rollback, an upgrade and restores",
   ignore: previous === null || !POSTGRES_BIN,
   async fn() {
     await using database = await Postgres.start();

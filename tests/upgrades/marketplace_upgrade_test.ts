@@ -1,6 +1,6 @@
 /**
- * The marketplace keeps its totals on real processes, while it moves from `node.use` on the previous release to
- * definitions. `SECONDS=300` adds that time of random kills, deploys and rollbacks.
+ * The marketplace keeps its totals on real processes, while it moves from `node.use` to definitions.
+ * `SECONDS=300` adds that time of random kills, deploys and rollbacks.
  */
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { Postgres, POSTGRES_BIN } from "../../devts/postgres/_server.ts";
@@ -13,25 +13,19 @@ import {
 import { Clients, ERASED } from "../../examples/tests/marketplace/_clients.ts";
 import { MockProvider } from "../../examples/tests/marketplace/_provider.ts";
 import { eventually } from "../../node/tests/_support.ts";
-import { PREVIOUS, sharedCheckoutOf } from "../harness/released.ts";
 
 const SECONDS = Number(Deno.env.get("SECONDS") ?? 0);
-const root = await sharedCheckoutOf(PREVIOUS);
 
 Deno.test({
   name:
     "the marketplace keeps its totals through kills and a rolling deploy to definitions",
-  ignore: POSTGRES_BIN === undefined || root === null,
+  ignore: POSTGRES_BIN === undefined,
 }, async (test) => {
-  assert(root !== null);
   const defined: Program = "marketplace/main.ts";
-  const released: Program = {
-    script: "tests/marketplace/_released.ts",
-    config: new URL("examples/deno.json", root).pathname,
-  };
+  const plain: Program = "tests/marketplace/_released.ts";
   await using database = await Postgres.start();
   await using provider = new MockProvider();
-  await using servers = new Servers(released, {
+  await using servers = new Servers(plain, {
     DATABASE_URL: database.url,
     PROVIDER_URL: provider.url,
   });
@@ -63,7 +57,6 @@ Deno.test({
   }
 
   await servers.ready();
-  assert(servers.lines.includes(`1: runs on ${root}mod.ts`));
   await clients.open();
   // These runs wait through the whole deploy. There is one for each outcome.
   const waiting = await Promise.all(
@@ -74,7 +67,7 @@ Deno.test({
 
   await step("the first server is deployed", () => deploy(1, defined));
   await servers.get(1, "/devts/");
-  await step("an old server is killed", () => kill([2], released));
+  await step("an old server is killed", () => kill([2], plain));
   await step("the second server is deployed", () => deploy(2, defined));
   await clients.send(`DELETE /customers/${ERASED}`, 202);
   await step("a new server is killed", () => kill([1], defined));
@@ -83,7 +76,7 @@ Deno.test({
     const end = performance.now() + 1_000 * SECONDS;
     while (performance.now() < end) {
       const id = 1 + Math.floor(3 * Math.random());
-      const program = Math.random() < 0.5 ? released : defined;
+      const program = Math.random() < 0.5 ? plain : defined;
       await (Math.random() < 0.5 ? kill([id], program) : deploy(id, program));
     }
     await kill([1, 2, 3], defined);

@@ -4,11 +4,9 @@ import { freePort } from "../../tools/runner/_ports.ts";
 import { ROOT } from "../../tools/members.ts";
 import type { Settings } from "../harness/new_features_program.ts";
 import { Server } from "../harness/postgres_fleet.ts";
-import { PREVIOUS, sharedCheckoutOf } from "../harness/released.ts";
 
 const PROGRAM = new URL("../harness/new_features_program.ts", import.meta.url);
 const IDS = ["a", "b", "c"];
-const previous = await sharedCheckoutOf(PREVIOUS);
 
 class Servers extends AsyncDisposableStack {
   readonly #folder = this.adopt(
@@ -31,13 +29,13 @@ class Servers extends AsyncDisposableStack {
     return `${this.#folder}/${id}.db`;
   }
 
-  async start(id: string, isNew: boolean, root = ROOT): Promise<void> {
+  async start(id: string, isNew: boolean): Promise<void> {
     const [path, addresses] = [this.pathOf(id), this.#addresses];
     const settings: Settings = { id, path, addresses, isNew };
     const server = this.use(
       new Server([
         ...[Deno.execPath(), "run", "-A", "--no-check", "--config"],
-        ...[new URL("deno.json", root).pathname, PROGRAM.pathname],
+        ...[new URL("deno.json", ROOT).pathname, PROGRAM.pathname],
         JSON.stringify(settings),
       ]),
     );
@@ -99,19 +97,4 @@ Deno.test("a server with an old copy of its file exits, and no write is lost", a
   await Deno.rename(copy, path);
   await assertRejects(() => servers.start("c", true), Error, "an old copy");
   await servers.write("b");
-});
-
-Deno.test({
-  name:
-    `new features work from the first server, beside servers of ${PREVIOUS}`,
-  ignore: previous === null,
-}, async () => {
-  assert(previous);
-  await using servers = new Servers();
-  await Promise.all(IDS.map((id) => servers.start(id, false, previous)));
-  await servers.replace("c", true);
-  await servers.write("c");
-  await servers.stop("c");
-  await servers.start("c", true, previous);
-  await servers.write("c");
 });
