@@ -5,9 +5,10 @@ Deno.test("all names of a repeated list count", () => {
   const { text } = readArguments([
     ...["keys", "sign", "--emit", "say", "--emit=ask,tell", "--days", "3"],
   ]);
-  assertEquals([text("emit"), text("handle"), text("days")], [
-    ...["say,ask,tell", undefined, "3"],
-  ]);
+  assertEquals(
+    [text("emit"), text("handle"), text("days")],
+    [...["say,ask,tell", undefined, "3"]],
+  );
   assertThrows(() => readArguments(["--emit", "a", "--emit="]), UsageError);
 });
 

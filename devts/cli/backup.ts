@@ -120,11 +120,13 @@ async function runRestore(
 async function runUnfreeze({ node, isJson }: Session): Promise<void> {
   const unfrozen = await unfreeze(node);
   if (isJson) printJson({ unfrozen });
-  else {console.log(
+  else {
+    console.log(
       unfrozen.length > 0
         ? "The cluster takes calls again."
         : "The cluster was not frozen.",
-    );}
+    );
+  }
 }
 
 /** Shows the progress of some work. A signal stops it, lets it clean up, and makes the exit code 1. */

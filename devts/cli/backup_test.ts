@@ -61,11 +61,10 @@ Deno.test("`backup`, `restore` and `unfreeze`", async (test) => {
       "No backup was written",
     );
     assertStringIncludes(log.of("warn").join(), "frozen");
-    assertEquals([
-      code,
-      await Array.fromAsync(Deno.readDir(folder)),
-      await note.read(),
-    ], [1, [], "first"]);
+    assertEquals(
+      [code, await Array.fromAsync(Deno.readDir(folder)), await note.read()],
+      [1, [], "first"],
+    );
   });
 
   await test.step("`unfreeze` abandons a move", async () => {

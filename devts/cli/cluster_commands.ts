@@ -473,9 +473,11 @@ async function mapOf({ node, timeout, args: [name = ""] }: Session) {
 
 async function page({ node, number, text }: Session): Promise<void> {
   const file = text("credential");
-  const options = file === undefined
-    ? {}
-    : { credential: (await readPrivateText(file, "the credential")).trim() };
+  // Whoever runs this command can make each change with other commands too.
+  const options = file === undefined ? {} : {
+    credential: (await readPrivateText(file, "the credential")).trim(),
+    allowActions: true,
+  };
   const server = await servePage(node, number("port", 0), options);
   console.log(`The cluster is at ${server.url} until you press Ctrl-C.`);
   await node.closed;

@@ -107,9 +107,10 @@ Deno.test("objects, runs and jobs can be found", async (test) => {
       });
     }
     const { items, truncated } = await search(other, "buyer=ada", { limit: 1 });
-    assertEquals([items.map(({ key }) => key), truncated], [["c", "o1"], [
-      "orders",
-    ]]);
+    assertEquals(
+      [items.map(({ key }) => key), truncated],
+      [["c", "o1"], ["orders"]],
+    );
     for (
       const text of [
         "",
@@ -191,9 +192,10 @@ Deno.test("objects, runs and jobs can be found", async (test) => {
       client<typeof api>(url, { headers: { "x-user": user } });
     const { items, next } = await as("ada").orders.find({}, { limit: 1 });
     assertEquals(items, [{ key: "o1", labels: { buyer: "ada" }, time: 1 }]);
-    const last = await as("admin").orders.find({ buyer: "ada" }, {
-      after: next,
-    });
+    const last = await as("admin").orders.find(
+      { buyer: "ada" },
+      { after: next },
+    );
     assertEquals([last.items.map(({ key }) => key), last.next], [["o0"], null]);
     assertEquals((await as("eve").orders.find({}, { after: next })).items, []);
     const runs = await as("ada").checkout.findRuns({ state: "failed" });
@@ -335,9 +337,12 @@ Deno.test("objects, runs and jobs can be found", async (test) => {
       'missing in "stock"',
     );
     const { items, gaps } = await search(other, "o1", { partial: true });
-    assertEquals([items.length, gaps.map(({ feature }) => feature)], [5, [
-      "stock",
-    ]]);
+    assertEquals(
+      [items.length, gaps.map(({ feature }) => feature)],
+      [5, [
+        "stock",
+      ]],
+    );
     const { code, out, errors } = await cli("o1");
     assertMatch(
       `${code} ${out} ${errors}`,

@@ -52,9 +52,12 @@ Deno.test("no error prints a secret that was passed in place of its file, or in 
     ]
   ) {
     for (
-      const args of [[`--secret=${secret}`], ["--identity", secret], [secret], [
-        `--${secret}`,
-      ]]
+      const args of [
+        [`--secret=${secret}`],
+        ["--identity", secret],
+        [secret],
+        [`--${secret}`],
+      ]
     ) {
       const { code, out, errors } = await run("members", ...args, ...join);
       assert(

@@ -38,9 +38,9 @@ export const NEW: Command = {
   about: `writes a small project to a new folder (needs --allow-write, and
 --allow-read):
 ${
-    [...TEMPLATES].map(([name, { about }]) => `  ${name.padEnd(8)}${about}`)
-      .join("\n")
-  }`,
+  [...TEMPLATES].map(([name, { about }]) => `  ${name.padEnd(8)}${about}`)
+    .join("\n")
+}`,
   run: create,
 };
 

@@ -65,11 +65,10 @@ Deno.test("`objects keys`, `show` and `call`", async (test) => {
       cli("keys", "carts", "a"),
       cli("keys", "carts", "--count", "1"),
     ]);
-    assertEquals([features, all, some.out], [
-      ["carts", "logins/all", "mails/jobs"],
-      ["ada", "big"],
-      "ada\n",
-    ]);
+    assertEquals(
+      [features, all, some.out],
+      [["carts", "logins/all", "mails/jobs"], ["ada", "big"], "ada\n"],
+    );
     assertStringIncludes(few.errors, "more than 1 keys");
   });
 

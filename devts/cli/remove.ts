@@ -31,7 +31,9 @@ export async function remove(
     showProgress(work, 1);
   }
   if (isJson) printJson({ removed: id, partitions: moved });
-  else {console.log(
+  else {
+    console.log(
       `Removed ${id}: every key has its replicas on other servers. If it still runs, stop it.`,
-    );}
+    );
+  }
 }

@@ -34,8 +34,9 @@ Deno.test("an option that would change the outcome is refused before the command
 
 Deno.test("a harmless option causes a warning", async () => {
   const { code, out, errors } = await run("secret", "--cluster", "shop");
-  assertEquals([code, out.length, errors], [
-    ...[0, 44, 'Warning: --cluster has no effect on "secret"\n'],
-  ]);
+  assertEquals(
+    [code, out.length, errors],
+    [...[0, 44, 'Warning: --cluster has no effect on "secret"\n']],
+  );
   assertEquals((await run("secret", "--freeze=false")).errors, "");
 });

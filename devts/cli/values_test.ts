@@ -11,9 +11,10 @@ const CASES = 500;
 const PARSERS = fc.constantFrom(dataOf, eventDataOf);
 const TEXTS = fc.string({ unit: "grapheme" });
 const LEAVES = fc.oneof(TEXTS, fc.integer(), fc.boolean(), fc.constant(null));
-const RECORDS = fc.record({ to: TEXTS, items: fc.array(LEAVES) }, {
-  noNullPrototype: true,
-});
+const RECORDS = fc.record(
+  { to: TEXTS, items: fc.array(LEAVES) },
+  { noNullPrototype: true },
+);
 /** The ways in which editors and shells save a text. */
 const ENCODERS = fc.constantFrom<(text: string) => Uint8Array>(
   (text) => Buffer.from(text),

@@ -71,11 +71,10 @@ Deno.test("`workflows` shows, retries, cancels and removes runs, and sends to th
   assertEquals(JSON.parse(json.out).progress, { of: "007" });
   assert(!(open.out + shown.out + json.out).includes("\x1b"));
   const { input, steps } = JSON.parse(json.out);
-  assertEquals([input, steps.length, steps[0].name], [
-    "tea\x1b[2J",
-    1,
-    "charge",
-  ]);
+  assertEquals(
+    [input, steps.length, steps[0].name],
+    ["tea\x1b[2J", 1, "charge"],
+  );
   assertEquals(wrong.map(({ code }) => code), [1, 2, 1, 1, 1]);
   assertMatch(
     wrong.map(({ errors }) => errors).join(""),

@@ -141,7 +141,7 @@ Deno.test("the routes of features", async (test) => {
 
   async function request(
     path: string,
-    options: InspectOptions = { credential },
+    options: InspectOptions = { credential, allowActions: true },
     init: RequestInit = {},
   ): Promise<[status: number, body: string]> {
     const sent = new Request(`http://localhost/${path}`, {
@@ -166,7 +166,7 @@ Deno.test("the routes of features", async (test) => {
     body: JSON.stringify({ action, args }),
   });
   const act = async (action: string, ...args: string[]): Promise<number> =>
-    (await request("ui.action", { credential }, post(action, ...args)))[0];
+    (await request("ui.action", undefined, post(action, ...args)))[0];
 
   await test.step("without a credential, there is no data and no action", async () => {
     for (const path of READS) {
@@ -264,10 +264,10 @@ Deno.test("the routes of features", async (test) => {
       redact: (_, value, { step }) => step ? `in ${step}` : value,
     });
     const { steps, input }: Answers["ui.run"] = JSON.parse(body);
-    assertEquals([steps[0]?.result, steps[2]?.error?.message], [
-      '"in look"',
-      "in mail",
-    ]);
+    assertEquals(
+      [steps[0]?.result, steps[2]?.error?.message],
+      ['"in look"', "in mail"],
+    );
     assertMatch(input, /Oslo/);
   });
 
@@ -335,11 +335,10 @@ Deno.test("the routes of features", async (test) => {
   await test.step("an object has its own alarm, the end of its log, and its outbox", async () => {
     const { alarm, details } = await read("ui.object", "name=orders&id=o1");
     const { id = "", ...item } = details?.outbox[0] ?? { id: "" };
-    assertEquals([alarm, details?.log.length, details?.log.at(-1)?.[0]], [
-      ALARM,
-      20,
-      29,
-    ]);
+    assertEquals(
+      [alarm, details?.log.length, details?.log.at(-1)?.[0]],
+      [ALARM, 20, 29],
+    );
     assertMatch(Object.values(item).join(), /^ledgers,main,book,.*no mailbox/);
     assertEquals(
       [await act("stuck retry", id), await act("stuck discard", id)],
@@ -360,7 +359,7 @@ Deno.test("the routes of features", async (test) => {
   });
 
   await test.step("an action is refused from another origin, also by the command's server", async () => {
-    using page = await servePage(node, 0, { credential });
+    using page = await servePage(node, 0, { credential, allowActions: true });
     const pause = async (
       headers: Record<string, string>,
     ): Promise<[number, boolean]> => {
@@ -376,10 +375,14 @@ Deno.test("the routes of features", async (test) => {
     assertEquals(await pause({ "x-devts": "" }), [403, false]);
     assertEquals(await pause({ "sec-fetch-site": "same-site" }), [403, false]);
     assertEquals(await pause({ origin: "http://other.example" }), [403, false]);
-    const [status, why] = await request("ui.action", { credential }, {
-      ...post("jobs pause", "mails"),
-      headers: { ...HEADERS, origin: "http://localhost:8080" },
-    });
+    const [status, why] = await request(
+      "ui.action",
+      { credential },
+      {
+        ...post("jobs pause", "mails"),
+        headers: { ...HEADERS, origin: "http://localhost:8080" },
+      },
+    );
     assertEquals([status, why.includes("with its port")], [403, true]);
     assertEquals(await pause({ origin: "null" }), [403, false]);
     assertEquals(await pause({ origin: new URL(page.url).origin }), [
@@ -389,10 +392,13 @@ Deno.test("the routes of features", async (test) => {
   });
 
   await test.step("actions change what they name, and are logged without data", async () => {
-    assertEquals([
-      await act("jobs retry", "mails", "o1"),
-      await act("jobs retry", "mails", "o1"),
-    ], [200, 409]);
+    assertEquals(
+      [
+        await act("jobs retry", "mails", "o1"),
+        await act("jobs retry", "mails", "o1"),
+      ],
+      [200, 409],
+    );
     await act("jobs remove", "mails", "large");
     await act("jobs retry-all", "mails");
     // One job is left, whose failure a run has handled.

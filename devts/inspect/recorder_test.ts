@@ -99,11 +99,10 @@ Deno.test("alarms that keep failing are overdue, but not one whose handler takes
   await pass(clock, 20_000);
   const [trend] = (await read(world, node)).trends ?? [];
   end.resolve();
-  assertEquals([trend?.kind, trend?.name, trend?.count], [
-    "alarms",
-    "bells",
-    2,
-  ]);
+  assertEquals(
+    [trend?.kind, trend?.name, trend?.count],
+    ["alarms", "bells", 2],
+  );
   assert((trend?.wait ?? 0) >= 20_000);
 });
 

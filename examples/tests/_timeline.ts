@@ -58,7 +58,7 @@ await node.start();
 await onboarding.send("ada", "other");
 await onboarding.result("ada").catch(() => {});
 
-const page = inspect(node, { credential: CREDENTIAL });
+const page = inspect(node, { credential: CREDENTIAL, allowActions: true });
 const headers = { authorization: `Bearer ${CREDENTIAL}` };
 await using server = Deno.serve(
   { hostname: "127.0.0.1", port: 0, onListen() {} },

@@ -24,7 +24,7 @@ Deno.test({
     await app.orders.get(purchase.order).place(purchase);
   }
   const credential = "0123456789abcdef";
-  const handler = inspect(node, { credential });
+  const handler = inspect(node, { credential, allowActions: true });
   let actionsPass = Promise.resolve();
   await using server = Deno.serve({
     hostname: "127.0.0.1",

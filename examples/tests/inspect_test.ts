@@ -52,7 +52,7 @@ Deno.test({
     await two.send("two", "fail");
     await using server = Deno.serve(
       { hostname: "127.0.0.1", port: 0, onListen() {} },
-      inspect(one, { credential }),
+      inspect(one, { credential, allowActions: true }),
     );
     const page = await documentOf(
       chromium,

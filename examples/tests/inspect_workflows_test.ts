@@ -44,7 +44,7 @@ Deno.test({
     await clock.advance(3 * 86_400_000);
   }
   const credential = "0123456789abcdef";
-  const page = inspect(web, { credential });
+  const page = inspect(web, { credential, allowActions: true });
   await using server = Deno.serve(
     { hostname: "127.0.0.1", port: 0, onListen() {} },
     // Retries also work behind a proxy that hides the host. Over plain HTTP, browsers do not say the site.
