@@ -143,5 +143,7 @@ export function hex(value: string | Uint8Array): string {
   const bytes = typeof value === "string"
     ? new TextEncoder().encode(value)
     : value;
-  return bytes.toHex();
+  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join(
+    "",
+  );
 }

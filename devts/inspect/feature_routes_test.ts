@@ -377,7 +377,7 @@ Deno.test("the routes of features", async (test) => {
     assertEquals(await pause({ origin: "http://other.example" }), [403, false]);
     const [status, why] = await request(
       "ui.action",
-      { credential },
+      undefined,
       {
         ...post("jobs pause", "mails"),
         headers: { ...HEADERS, origin: "http://localhost:8080" },

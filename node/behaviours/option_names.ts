@@ -35,8 +35,7 @@ export function optionsError<T>(
   const advice = Object.keys(options).filter((name) => !(name in names))
     .map((name) => adviceOn(name, options, names))
     .filter(({ isMisspelled }) => isMisspelled || isLiteral(options))
-    .map(({ text }) => text)
-    .filter((text) => !reasonOf(error).includes(text));
+    .map(({ text }) => text);
   if (advice.length > 0 && error instanceof Error) {
     error.message = [reasonOf(error), ...advice].join("; ");
   }
