@@ -1,6 +1,6 @@
 /** What a method asks of devts leaves once its earlier changes are committed. */
-import { assertEquals, assertMatch } from "@std/assert";
-import { jobs } from "@devts/devts/jobs";
+import { assert, assertEquals, assertMatch } from "@std/assert";
+import { type Effects, jobs } from "@devts/devts/jobs";
 import { KeyedObject, objects } from "@devts/devts/objects";
 import { memoryStorage, type Storage } from "@devts/devts/storage";
 import { topic } from "@devts/devts/topics";
@@ -126,27 +126,38 @@ Deno.test("what follows a method does not overtake its calls", async () => {
   })());
 });
 
-Deno.test("a guest cannot reach other features through the items of a job", async () => {
-  await using world = virtualWorld();
-  const { clock } = world;
-  const protocol = protocolWithGuest({ emit: [">"], handle: [">"] });
-  const { node: server } = world.add("a", { protocol });
-  const { node: guest, log } = world.add(GUEST);
-  await clock.settle(server.listen("memory://a"));
-  await clock.settle(guest.join("memory://a"));
-  const [own, ofGuest] = [server, guest].map((node) => {
-    const storage = node === server && { storage: memoryStorage() };
-    const options = { voters: ["a"], ...storage };
-    return {
-      work: node.use("work", jobs<string>(options)),
-      payouts: node.use("payouts", jobs<string>(options)),
-    };
+for (const kind of ["job", "message"]) {
+  Deno.test(`a guest cannot reach other features through the items of a ${kind}`, async () => {
+    await using world = virtualWorld();
+    const { clock } = world;
+    const protocol = protocolWithGuest({ emit: [">"], handle: [">"] });
+    const { node: server } = world.add("a", { protocol });
+    const { node: guest, log } = world.add(GUEST);
+    await clock.settle(server.listen("memory://a"));
+    await clock.settle(guest.join("memory://a"));
+    const [own, ofGuest] = [server, guest].map((node) => {
+      const storage = node === server && { storage: memoryStorage() };
+      const options = { voters: ["a"], ...storage };
+      return {
+        work: node.use("work", jobs<string>(options)),
+        events: node.use("events", topic<string>(options)),
+        payouts: node.use("payouts", jobs<string>(options)),
+      };
+    });
+    assert(own && ofGuest);
+    const pay = (to: string, { publish }: Effects): void =>
+      publish(ofGuest.payouts, to);
+    if (kind === "job") {
+      ofGuest.work.work(pay);
+      await clock.settle(own.work.add("eve"));
+    } else {
+      ofGuest.events.consume("pay", pay);
+      await clock.settle(own.events.publish("eve"));
+    }
+    await clock.pass(20_000);
+    assertEquals((await clock.settle(own.payouts.counts())).waiting, 0);
+    assertMatch(log.of("warn").join(), /a guest cannot publish from a handler/);
+    guest.close();
+    await clock.pass(60_000);
   });
-  ofGuest?.work.work((to, { publish }) => publish(ofGuest.payouts, to));
-  await clock.settle(own!.work.add("eve"));
-  await clock.pass(20_000);
-  assertEquals((await clock.settle(own!.payouts.counts())).waiting, 0);
-  assertMatch(log.of("warn").join(), /a guest cannot publish from a handler/);
-  guest.close();
-  await clock.pass(60_000);
-});
+}

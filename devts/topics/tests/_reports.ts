@@ -12,11 +12,10 @@ import { type HeadParts, HeadWorld, partOf } from "./_log_simulation.ts";
 
 type Fields = Pick<Report, "turn"> & Partial<Report>;
 
-/** The fields of a report whose handlers have neither published, nor used `once`, nor been stopped. */
+/** The fields of a report whose handlers have neither used `once` nor been stopped. */
 export const QUIET = {
   node: "a",
   commits: [],
-  published: [],
   begun: [],
   stopped: [],
   isAborting: false,
