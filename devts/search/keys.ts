@@ -25,7 +25,7 @@ export function placeOf({ name, methods, isSecret }: Feature): Place | null {
   return { feature, kind: inner === "jobs" ? "job" : inner ? "run" : "object" };
 }
 
-/** Returns the match for a key, without its labels; `null` if there is none. It runs no code of the application, and works with servers of 0.6.0. */
+/** Returns the match for a key, without its labels; `null` if there is none. It runs no code of the application. */
 export async function findKey(
   admin: AdminClient,
   stored: Feature,

@@ -1,12 +1,6 @@
 /** Checks the arguments of jobs, topics and workflows. In each function, `what` starts the message of an error. */
-import type { Logger, StandardSchema } from "@devts/node";
-import {
-  isSchema,
-  type Properties,
-  propertiesOf,
-  quoted,
-  warnOfUnknown,
-} from "@devts/node/internal";
+import type { StandardSchema } from "@devts/node";
+import { isSchema, propertiesOf, quoted } from "@devts/node/internal";
 import { transactionOf } from "../../postgres/transactions.ts";
 
 /** Maximum length of an id, a key or a name, in characters. */
@@ -39,18 +33,6 @@ export function checkChoice<T>(
   throw new TypeError(
     `${what} is one of ${choices.join(", ")}, not ${shown(value)}`,
   );
-}
-
-/** Returns the options of a method that programs also pass as a callback, and warns of those without an effect. */
-export function looseOptions(
-  logger: Logger,
-  given: unknown,
-  names: Readonly<Record<string, unknown>>,
-): Properties {
-  const options = propertiesOf(given);
-  // A boolean was meant as an option. A number is the index from `map`.
-  warnOfUnknown(logger, typeof given === "boolean" ? given : options, names);
-  return options;
 }
 
 /** @throws {TypeError} If a value is no string, or too long. */

@@ -19,7 +19,7 @@ import type { AttemptReport, Report } from "./reports.ts";
 
 /** Interval at which leases are checked, in ms. */
 const CHECK = 1_000;
-/** Stands for a server of 0.5.0, which names no executor, and aborts its steps when the run moves. */
+/** The executor of the steps in rows of 0.5.0, which name none. */
 const UNNAMED: Executor = { epoch: 0, process: "" };
 
 /** The run, as its remote steps use it. */

@@ -18,8 +18,8 @@ import type { KeyedRow } from "../execution/patches.ts";
 export const REPORT_INTERVAL = 2_000;
 export const REPORT_TIMEOUT = 10_000;
 
-/** The method of a run that takes a report with items. */
-export const REPORT_ITEMS = "devts: report";
+/** The method of a run that takes a report. */
+export const REPORT = "devts: report";
 
 /** The end of an attempt. */
 export interface AttemptReport {
@@ -36,7 +36,7 @@ export interface AttemptReport {
   readonly abandoned?: RepeatReason | undefined;
   /** The transaction of its `once`. */
   readonly commit?: EffectCommit | undefined;
-  /** What it has published. Only {@linkcode REPORT_ITEMS} takes it. */
+  /** What it has published. */
   readonly items?: Published | undefined;
 }
 

@@ -1,10 +1,11 @@
 /** `find` and `count` of runs, with and without labels. */
 import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
 import { define, mount } from "@devts/devts/define";
+import { jobs } from "@devts/devts/jobs";
 import { SearchError } from "@devts/devts/search";
 import { readLatest, TOP } from "../client/latest.ts";
 import type { RunIndex } from "../client/run_index.ts";
-import { type Step, workflow } from "../mod.ts";
+import { RunLabelError, type Step, workflow } from "../mod.ts";
 import { DAY, Lab } from "./_lab.ts";
 import { foundIds } from "./_pages.ts";
 
@@ -27,10 +28,12 @@ for (const options of [{}, { labels }]) {
       });
       await lab.clock.advance(1_000);
     }
-    const expected = [["running", [9, 8, 5, 4, 1, 0]], ["failed", [10, 6, 2]], [
-      "done",
-      [11, 7, 3],
-    ], ["overdue", []]] as const;
+    const expected = [
+      ["running", [9, 8, 5, 4, 1, 0]],
+      ["failed", [10, 6, 2]],
+      ["done", [11, 7, 3]],
+      ["overdue", []],
+    ] as const;
     for (const [state, all] of expected) {
       assertEquals(
         await foundIds(flow, { state }, 2),
@@ -44,16 +47,18 @@ for (const options of [{}, { labels }]) {
     const first = await flow.find({ state: "running" }, { limit: 2 });
     await flow.remove("ä/8");
     await flow.start("wait");
-    const second = await flow.find({ state: "running" }, {
-      limit: 1,
-      after: first.next,
-    });
+    const second = await flow.find(
+      { state: "running" },
+      { limit: 1, after: first.next },
+    );
     assertEquals(second.items.map(({ id }) => id), ["ä/5"]);
     for (
-      const where of [{}, { state: "faild" }, {
-        state: "done",
-        input: undefined,
-      }, { state: "overdue", input: "" }]
+      const where of [
+        {},
+        { state: "faild" },
+        { state: "done", input: undefined },
+        { state: "overdue", input: "" },
+      ]
     ) {
       await assertRejects(
         () => flow.find(where as never),
@@ -84,10 +89,10 @@ Deno.test("pages of many open runs without labels are partial, and have each idl
     waves.unshift(...ids.map(() => `${wave}`));
   }
   const found = await foundIds(flow, { state: "running" }, 17, true);
-  assertEquals([found.map((id) => id[0]), new Set(found).size], [
-    waves,
-    waves.length,
-  ]);
+  assertEquals(
+    [found.map((id) => id[0]), new Set(found).size],
+    [waves, waves.length],
+  );
   const where = { state: "running" } as const;
   await assertRejects(() => flow.find(where), SearchError, "option `labels`");
   await assertRejects(() => flow.count(where), SearchError, "option `labels`");
@@ -140,7 +145,7 @@ Deno.test("labels reach old runs, and follow their states until they expire", as
   assertEquals(await flow.count({ input: "wait" }), 0);
 });
 
-Deno.test("a run whose labels fail is still found by its state", async () => {
+Deno.test("start refuses an input whose labels fail, and a published run with it is found by its state", async () => {
   await using lab = new Lab();
   const flow = await lab.deploy(code, {
     labels(input: string) {
@@ -150,8 +155,13 @@ Deno.test("a run whose labels fail is still found by its state", async () => {
         : { state: "mine" };
     },
   }, FEW);
+  const starts = lab.use("starts", jobs<string>());
+  starts.work((id, { publish }) => publish(flow, id, { id }));
   for (const id of ["throws", "async", "state"]) {
-    await flow.result(await flow.start(id));
+    await assertRejects(() => flow.start(id), RunLabelError);
+    await starts.add(id);
+    await lab.clock.advance(0);
+    await flow.result(id);
   }
   assertEquals(await flow.count({ state: "done", $error: true }), 3);
   const page = await flow.find({ state: "done" });

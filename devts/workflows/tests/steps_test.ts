@@ -32,7 +32,7 @@ Deno.test("a run sleeps, retries a step with backoff, and compensates", async ()
       throw new Error("500");
     }).catch(() => step.do("refund", () => note("refund")));
     return "refunded";
-  });
+  }, { backoffJitter: 0 });
   const id = await flow.start("ada");
   await lab.clock.advance(3 * DAY - 1);
   assertEquals(lab.seen, [["mail ada", 0]]);
@@ -79,11 +79,10 @@ Deno.test("parallel steps are bounded, and Promise.all and allSettled can be res
     return { inner, all: await Promise.all(parts.slice(0, 2)), bad: ends[7] };
   }, { concurrency: 20 });
   const { inner, all, bad } = await flow.result(await flow.start());
-  assertEquals([inner, all, most], [
-    [undefined, 1],
-    [undefined, undefined],
-    20,
-  ]);
+  assertEquals(
+    [inner, all, most],
+    [[undefined, 1], [undefined, undefined], 20],
+  );
   assert(bad?.status === "rejected" && bad.reason instanceof Error);
   assertEquals({ ...bad.reason }, { name: "PermanentError", code: 7 });
 });
@@ -329,7 +328,22 @@ Deno.test("under the test clock, a function that is not deterministic blocks its
   assertStringIncludes(error.message, 'its history has step.do("early")');
 });
 
-Deno.test("wrong options are refused or reported", async () => {
+Deno.test("by default, each backoff grows by up to a half", async () => {
+  await using lab = new Lab();
+  const flow = await lab.deploy((step) =>
+    step.do("call", { attempts: 2 }, ({ attempt }) => {
+      assert(attempt > 1);
+      return Date.now() - START;
+    })
+  );
+  const ids = await Promise.all(Array.from({ length: 20 }, () => flow.start()));
+  await lab.clock.advance(2_000);
+  const waits = await Promise.all(ids.map((id) => flow.result(id)));
+  assert(waits.every((wait) => wait >= 1_000 && wait <= 1_500), `${waits}`);
+  assert(new Set(waits).size > 1);
+});
+
+Deno.test("wrong options are refused", async () => {
   const run = (): void => {};
   assertThrows(
     () => workflow(run, { concurrency: 0 }),
@@ -345,15 +359,21 @@ Deno.test("wrong options are refused or reported", async () => {
   );
   assertThrows(() => Reflect.apply(workflow, null, [{}, run]), TypeError);
   await using lab = new Lab();
+  await assertRejects(
+    () => lab.deploy(run, { ...{ concurency: 1 }, keep: DAY }),
+    TypeError,
+    "there is no option `concurency`",
+  );
   const flow = await lab.deploy(
     (step) => step.do("a", { ...{ attempt: 5 }, backoff: 1 }, run),
-    { ...{ concurency: 1 }, keep: DAY },
   );
-  await flow.result(await flow.start(undefined, { ...{ delay: 5 }, id: "r" }));
-  const warnings = lab.log.of("warn").join("\n");
-  for (const name of ["attempt", "concurency", "delay"]) {
-    assertStringIncludes(warnings, `there is no option \`${name}\``);
-  }
+  await assertRejects(
+    () => flow.start(undefined, { ...{ delay: 5 }, id: "r" }),
+    TypeError,
+    "there is no option `delay`",
+  );
+  await flow.start(undefined, { id: "r" });
+  await assertRejects(() => flow.result("r"), Error, "no option `attempt`");
   await assertRejects(() => flow.start(undefined, { id: "" }), TypeError, "id");
   await assertRejects(() => flow.send("r", ""), TypeError, "name");
   await assertRejects(() => flow.send("r", "m", run), TypeError, "the data");
