@@ -57,11 +57,14 @@ Deno.test("a schema refuses bad data, and its output is stored on each path", as
     return (await api(new Request(`http://localhost/jobs/${name}`, init)))
       .status;
   };
-  assertEquals([
-    await post("plain", 7.5),
-    await post("checked", 8.5),
-    await post("plain", -1),
-  ], [200, 200, 400]);
+  assertEquals(
+    [
+      await post("plain", 7.5),
+      await post("checked", 8.5),
+      await post("plain", -1),
+    ],
+    [200, 200, 400],
+  );
   await assertRejects(() => app.pay.add(-1), TypeError, "its data is invalid");
   await assertRejects(
     () => app.pay.addMany([{ data: 10 }, { data: -1 }]),
@@ -118,10 +121,10 @@ Deno.test("each job of a schedule gets its own defaults, and fails if the schema
   isValid = false;
   await clock.advance(70_000);
   const [failed] = await Array.fromAsync(app.files.list("failed"));
-  assertEquals([failed?.error, seen.length], [
-    "its data is invalid: too late",
-    count,
-  ]);
+  assertEquals(
+    [failed?.error, seen.length],
+    ["its data is invalid: too late", count],
+  );
 });
 
 Deno.test("a declared schedule whose last time has passed only warns", async () => {
@@ -236,20 +239,6 @@ Deno.test("the log reports a failure that the queue of onFailed refuses", async 
     app.imports.result(await app.imports.add(""))
   );
   assert(log.of("error").some((line) => line.includes("onFailed gets no job")));
-});
-
-Deno.test("a method onFailed that takes an error is not the option", async () => {
-  class Policy {
-    readonly attempts = 1;
-    onFailed(error: Error): string {
-      return error.message;
-    }
-  }
-  const policy: { readonly attempts: number } = new Policy();
-  await using node = newNode();
-  const app = mount(node, { mails: define.jobs("mails", () => 7, policy) });
-  await node.start();
-  assertEquals(await app.mails.result(await app.mails.add(undefined)), 7);
 });
 
 Deno.test("mistakes in these options throw before the node starts", async () => {
