@@ -1,5 +1,5 @@
 /** `this.publish()` and `this.drainSignal` of objects, with real queues. */
-import { assert, assertEquals, assertRejects } from "@std/assert";
+import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
 import { createNode, type Node } from "@devts/devts";
 import { type Jobs, jobs, type JobsOptions } from "@devts/devts/jobs";
 import { KeyedObject, type Objects, objects } from "@devts/devts/objects";
@@ -159,18 +159,12 @@ Deno.test("items wait for room in a full queue across a restart, apart from the 
   }
 });
 
-Deno.test("a class keeps its own method publish, and the inherited one cannot be called from outside", async () => {
+Deno.test("a class cannot have its own method publish, and the inherited one cannot be called from outside", async () => {
   class Article extends KeyedObject {
-    publish(title: string, year: number, isDraft: boolean, by: string): string {
-      return `${title} ${year} ${isDraft} ${by}`;
-    }
+    override publish(): void {}
   }
+  assertThrows(() => objects(Article), TypeError, "`publish` is reserved");
   await using shop = shopOf();
-  const article = shop.node.use("articles", objects(Article)).get("a");
-  assertEquals(
-    await article.publish("Tea", 2031, false, "ada"),
-    "Tea 2031 false ada",
-  );
   // @ts-expect-error -- the class has no such method of its own
   assertEquals(shop.concerts.get("opera").publish, undefined);
 });

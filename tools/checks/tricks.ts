@@ -113,7 +113,7 @@ export const ALLOWED: readonly Allowed[] = [
     "node/objects/owner/store/pauses.ts",
     "microtasks",
     2,
-    "Another pause would change how the methods of released applications interleave, and which changes share a write.",
+    "No API reveals whether the promise of a method has settled, which decides whether a refusal undoes it, and which changes share a write.",
   ],
   [
     "devts/adapters/express_session.ts",

@@ -7,6 +7,7 @@ import { eventually, pass, passFor } from "../../../node/tests/_support.ts";
 import { virtualWorld } from "../../../node/tests/_world.ts";
 import { client } from "../../client/mod.ts";
 import { gateway } from "../../gateway/mod.ts";
+import { sessions } from "../../sessions/mod.ts";
 import { HOUR, shop } from "../tests/_shop.ts";
 import { testDefined, unchecked } from "../tests/_world.ts";
 
@@ -59,10 +60,10 @@ testDefined(
     assert(warnings.join().includes('onAlarm of Account "a" failed'));
     await account.add(2);
     await clock.advance(0);
-    assertEquals([await account.state(), events, sent], [[3, 2, 2], [1, 2], [
-      "1",
-      "2",
-    ]]);
+    assertEquals(
+      [await account.state(), events, sent],
+      [[3, 2, 2], [1, 2], ["1", "2"]],
+    );
   },
 );
 
@@ -106,7 +107,17 @@ testDefined(
 );
 
 testDefined(
-  "a test clock reveals state in a field, unless the class has onIdle or is not defined",
+  "a test clock leaves a session the exact expiry in its field",
+  async ({ clock, start }) => {
+    const { app } = await start({ all: define.use("all", sessions()) });
+    await app.all.create("7f3a", { user: "ada" }, HOUR);
+    await clock.advance(HOUR);
+    assertEquals(await app.all.get("7f3a"), null);
+  },
+);
+
+testDefined(
+  "a test clock reveals state in a field, unless the class has onIdle",
   async ({ start, newNode }) => {
     class Count extends DefinedObject {
       #n = 0;
@@ -117,14 +128,14 @@ testDefined(
     class Saved extends Count {
       override onIdle(): void {}
     }
-    class Released extends KeyedObject {
+    class Plain extends KeyedObject {
       #n = 0;
       next(): number {
         return ++this.#n;
       }
     }
     const node = newNode();
-    const released = node.use("released", objects(Released));
+    const plain = node.use("plain", objects(Plain));
     const { app } = await start(
       {
         counts: define.objects("counts", Count),
@@ -135,9 +146,9 @@ testDefined(
     );
     const next = () =>
       Promise.all(
-        [app.counts, app.saved, released].map((all) => all.get("a").next()),
+        [app.counts, app.saved, plain].map((all) => all.get("a").next()),
       );
-    assertEquals([await next(), await next()], [[1, 1, 1], [1, 2, 2]]);
+    assertEquals([await next(), await next()], [[1, 1, 1], [1, 2, 1]]);
   },
 );
 

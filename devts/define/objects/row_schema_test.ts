@@ -66,10 +66,10 @@ function objectsOf(parts: fc.Arbitrary<Shape>): fc.Arbitrary<Shape> {
     z.object({ a: a[0], b: b[0].optional(), c: z.number().default(1) }),
     v.object({ a: a[1], b: v.optional(b[1]), c: v.optional(v.number(), 1) }),
     type({ a: a[2], "b?": b[2], c: "number = 1" }),
-    fc.record({ a: a[3], b: b[3], c: fc.nat() }, {
-      requiredKeys: ["a"],
-      noNullPrototype: true,
-    }),
+    fc.record(
+      { a: a[3], b: b[3], c: fc.nat() },
+      { requiredKeys: ["a"], noNullPrototype: true },
+    ),
   ]);
 }
 
@@ -108,7 +108,7 @@ function storeOf(
       numbers: new WriteNumbers(1, { now: 0 }),
       logger: { debug() {}, info() {}, warn, error: warn },
     },
-    { rows: rowsOf(DefinedObject.withRows({ row })), run: (_, code) => code() },
+    rowsOf(DefinedObject.withRows({ row })),
   );
   if (old !== undefined) store.restore("row", codec.encode(old));
   return { store, warnings };
@@ -195,9 +195,11 @@ Deno.test("a promise in the result of any migration is refused", () => {
   const schema = z.object({ lines: z.array(z.object({})).default([]) });
   const fail = (): Promise<never> => Promise.reject(new Error("late"));
   for (
-    const migrations of [[fail], [fail, (old: object) => ({ ...old })], [
-      () => ({ lines: [fail(), fail()] }),
-    ]]
+    const migrations of [
+      [fail],
+      [fail, (old: object) => ({ ...old })],
+      [() => ({ lines: [fail(), fail()] })],
+    ]
   ) {
     const { store } = storeOf({ schema, migrations }, {});
     assertThrows(() => store.get("row"), TypeError, "must not be async");
@@ -223,9 +225,10 @@ Deno.test("a doubtful migration warns, and one that changes its argument does no
       [(old: { n: number }) => Object.assign(old, { n: old.n * 100 }), 400, []],
     ] as const
   ) {
-    const { store, warnings } = storeOf({ schema, migrations: [migrate] }, {
-      n: 4,
-    });
+    const { store, warnings } = storeOf(
+      { schema, migrations: [migrate] },
+      { n: 4 },
+    );
     assertEquals(store.get("row"), { n });
     assertEquals(warnings.length, texts.length);
     assert(texts.every((text) => warnings.join().includes(text)));

@@ -37,7 +37,7 @@ export function mistakes(node: Node, env: Env): unknown {
       this.publish(stock.at("tea")).reserv(1);
       // @ts-expect-error: a wrong argument: `parameter of type 'number'`
       this.publish(stock.at("tea")).reserve("1");
-      // @ts-expect-error: the released form: `Expected 1 arguments`
+      // @ts-expect-error: the form of `node.use`: `Expected 1 arguments`
       this.publish(stock.at("tea"), "reserve", 1);
       // @ts-expect-error: a forgotten key: `at(key)`
       this.publish(stock).reserve(1);
@@ -89,7 +89,7 @@ export function mistakes(node: Node, env: Env): unknown {
   });
   // @ts-expect-error: a misspelled option of a feature: `write 'runTimeout'`
   define.jobs("careless", () => {}, { runTimout: 5 });
-  // @ts-expect-error: a released class: `DefinedObject`
+  // @ts-expect-error: a class for `objects()`: `DefinedObject`
   define.objects("careless", class Old extends KeyedObject {});
   // @ts-expect-error: a forgotten env: `Expected 3 arguments`
   mount(node, shop);

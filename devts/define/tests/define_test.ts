@@ -44,10 +44,13 @@ testDefined(
   "two nodes have their own data and env",
   async ({ clock, start }) => {
     const [a, b] = [await start({}, 10), await start({}, 20)];
-    assert.deepEqual([
-      await a.app.stock.get("tea").reserve(1),
-      await b.app.stock.get("tea").reserve(2),
-    ], [9, 18]);
+    assert.deepEqual(
+      [
+        await a.app.stock.get("tea").reserve(1),
+        await b.app.stock.get("tea").reserve(2),
+      ],
+      [9, 18],
+    );
     await clock.advance(0);
     assert.deepEqual([a.sent, b.sent], [["reserved 1"], ["reserved 2"]]);
   },
@@ -99,11 +102,10 @@ testDefined(
     const { app, sent } = await start({});
     await assert.rejects(app.stock.get("tea").reserve(1), /sold out/);
     await clock.advance(0);
-    assert.deepEqual([await app.stock.get("tea").free(), sent, warnings], [
-      0,
-      [],
-      [],
-    ]);
+    assert.deepEqual(
+      [await app.stock.get("tea").free(), sent, warnings],
+      [0, [], []],
+    );
   },
 );
 
@@ -317,10 +319,13 @@ testDefined(
     const { app, sent } = await start({ child, parent });
     await app.parent.start(undefined, { id: "r" });
     await clock.advance(12 * HOUR);
-    assert.deepEqual([await app.parent.result("r"), sent], ["TimeoutError", [
-      "0",
-      "1",
-    ]]);
+    assert.deepEqual(
+      [await app.parent.result("r"), sent],
+      ["TimeoutError", [
+        "0",
+        "1",
+      ]],
+    );
   },
 );
 
@@ -332,11 +337,10 @@ testDefined(
       "flow",
       async (step: DefinedStep<Env, { paid: number }>) => {
         for (let reminders = 0;; reminders++) {
-          assert.deepEqual([Promise.race, Promise.all, Promise.any], [
-            race,
-            all,
-            any,
-          ]);
+          assert.deepEqual(
+            [Promise.race, Promise.all, Promise.any],
+            [race, all, any],
+          );
           const first = await step.race({
             paid: step.waitFor("paid"),
             late: step.sleep("late", HOUR),
@@ -351,10 +355,10 @@ testDefined(
     await clock.advance(3.5 * HOUR); // in the second pause
     await app.flow.send("r", "paid", 5);
     await clock.advance(HOUR);
-    assert.deepEqual([(await app.flow.get("r"))?.result, warnings], [
-      [2, 5],
-      [],
-    ]);
+    assert.deepEqual(
+      [(await app.flow.get("r"))?.result, warnings],
+      [[2, 5], []],
+    );
   },
 );
 
@@ -406,7 +410,7 @@ testDefined(
 );
 
 testDefined(
-  "a definition takes over the data and the runs of a released feature, whose rules stay",
+  "a definition takes over the data and the runs of a feature of node.use",
   async ({ clock, newNode, start }) => {
     const storage = memoryStorage();
     const old = newNode(storage, "same");
@@ -416,7 +420,6 @@ testDefined(
         class extends KeyedObject {
           set(free: number) {
             this.store.set("free", free);
-            throw new Error("the change stays");
           }
         },
       ),
@@ -430,7 +433,7 @@ testDefined(
       }),
     );
     await old.start();
-    await assert.rejects(oldStock.get("tea").set(7));
+    await oldStock.get("tea").set(7);
     for (const id of ["cancelled", "waiting"]) {
       await oldFlow.start(undefined, { id });
     }

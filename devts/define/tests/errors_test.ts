@@ -78,10 +78,12 @@ testDefined(
 );
 
 for (
-  const [kind, expected] of [["SoldOut", "SoldOut"], ["Declined", "Declined"], [
-    "subclass",
-    "SoldOut",
-  ], ["namesake", "Error"]] as const
+  const [kind, expected] of [
+    ["SoldOut", "SoldOut"],
+    ["Declined", "Declined"],
+    ["subclass", "SoldOut"],
+    ["namesake", "Error"],
+  ] as const
 ) {
   testDefined(
     `a run gets the error "${kind}" as ${expected} from each kind of step, also in a replay`,
@@ -130,20 +132,20 @@ testDefined(
 );
 
 testDefined(
-  "declared errors change nothing for other nodes, or for features that are not defined",
-  async ({ start }) => {
-    const plain = define.use(
-      "plain",
-      objects(
-        class Plain extends KeyedObject {
-          fail(kind: Kind): void {
-            fail(kind);
-          }
-        },
-      ),
-    );
-    const [a, b] = [await start({ errors, plain }), await start({ things })];
-    for (const object of [a.app.plain.get("x"), b.app.things.get("x")]) {
+  "declared errors reach the features of define.use, but not those of node.use, or other nodes",
+  async ({ start, newNode }) => {
+    class Plain extends KeyedObject {
+      fail(kind: Kind): void {
+        fail(kind);
+      }
+    }
+    const used = define.use("used", objects(Plain));
+    const node = newNode();
+    const plain = node.use("plain", objects(Plain));
+    const a = await start({ errors, used }, 0, node);
+    const b = await start({ things });
+    await assertRejects(() => a.app.used.get("x").fail("SoldOut"), SoldOut);
+    for (const object of [plain.get("x"), b.app.things.get("x")]) {
       const error = await assertRejects(() => object.fail("SoldOut"), Error);
       assertEquals(error.name, "SoldOut");
       assertEquals(error.constructor, Error);

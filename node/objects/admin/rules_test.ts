@@ -351,10 +351,10 @@ const RULES: Readonly<
         target.failOver();
         await target.run({ kind: "piece", piece: pieces[0] });
       });
-      assertEquals([await target.row("item/10"), await target.row("item/11")], [
-        undefined,
-        "new",
-      ]);
+      assertEquals(
+        [await target.row("item/10"), await target.row("item/11")],
+        [undefined, "new"],
+      );
     },
     fault: {
       file: "key_import.ts",
@@ -449,17 +449,6 @@ const RULES: Readonly<
       fault: "isFirst",
     },
   },
-  "a tool of 0.4.0 gets no backup, which would lack data": {
-    async check(parts) {
-      const source = await Owner.of(parts);
-      await assertRejects(
-        () => source.run({ kind: "export" }),
-        RangeError,
-        "too old for the servers",
-      );
-    },
-    fault: { file: "tasks.ts", code: 'name === ""', fault: "false" },
-  },
   "the outbox of a class with many keys is read before these": {
     async check(parts) {
       const source = await Owner.of(parts, NAMES);
@@ -550,10 +539,10 @@ const RULES: Readonly<
       target.enter("clearing");
       await target.run({ kind: "clear" });
       const { owner } = target.cluster;
-      assertEquals([
-        owner.size,
-        await target.cluster.wait(owner.heads("", "", true)),
-      ], [0, []]);
+      assertEquals(
+        [owner.size, await target.cluster.wait(owner.heads("", "", true))],
+        [0, []],
+      );
     },
     fault: { file: "bulk_writes.ts", code: "!isDeletion(head)", fault: "true" },
   },

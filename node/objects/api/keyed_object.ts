@@ -3,7 +3,7 @@ import { atCall } from "../../errors.ts";
 import type { ObjectLog } from "../log/object_log.ts";
 import type { Log } from "../log/types.ts";
 import type { Item } from "../outbox/addresses.ts";
-import type { AbstractPublisher, Publisher } from "../outbox/types.ts";
+import type { Publisher } from "../outbox/types.ts";
 import type { Store } from "../owner/store/key_store.ts";
 import type { Segments } from "../owner/store/segments.ts";
 
@@ -99,8 +99,8 @@ export function nextContext(): ObjectContext {
 /** Returns the context of an object. */
 export let contextOf: (object: KeyedObject<never>) => InstanceContext;
 
-/** Has the method `publish`, under a type that lets subclasses have their own: see {@linkcode Publisher}. */
-const Base: abstract new () => AbstractPublisher & Publisher = class {
+/** Has the method `publish`, with the overloads of {@linkcode Publisher}. */
+const Base: abstract new () => Publisher = class {
   publish(this: KeyedObject, ...args: unknown[]): void {
     contextOf(this).publish(args);
   }
@@ -346,7 +346,7 @@ export function remoteMethods(
     for (const [name, { value }] of Object.entries(members)) {
       const isRemote = typeof value === "function" && name !== "constructor" &&
         !/^on[A-Z]/.test(name) &&
-        (name === "publish" || !(name in KeyedObject.prototype));
+        !(name in KeyedObject.prototype);
       if (isRemote) names.add(name);
     }
   }

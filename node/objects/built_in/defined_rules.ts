@@ -1,7 +1,4 @@
-/**
- * The classes of `define.objects` have safer rules than others: a method that is not `async` is a transaction, and the
- * fields of an instance do not outlive an undo. The owner keeps these rules for each class that carries this mark.
- */
+/** What `define.objects` adds to a class: the formats of its rows, and a wrapper around its methods. */
 import { withBrand } from "../../common/brand.ts";
 
 /** Time after which a handler that waits for a deploy runs again, in ms. */

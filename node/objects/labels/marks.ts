@@ -8,7 +8,7 @@
 
 export type Mark = string | null;
 
-/** The part of the table about labels. A node of 0.6.0 drops it when it changes the table. */
+/** The part of the table about labels. */
 export interface TableLabels {
   /** The mark of each partition. */
   readonly marks: readonly Mark[];

@@ -27,7 +27,7 @@ import { decodeTable, encodeTable } from "../wire/object_table.ts";
 import { labelRulesOf } from "./label_rules.ts";
 import { encodeRow, termOf } from "./row.ts";
 
-const PARTS = { withCheckedMarks, encodeTable };
+const PARTS = { withCheckedMarks };
 const ENTRY: PartitionEntry = {
   owner: "a#1",
   epoch: 2,
@@ -51,22 +51,18 @@ function next(change: Partial<PartitionEntry>): ObjectTable {
   return { ...TABLE, number: 6, partitions: [{ ...ENTRY, ...change }] };
 }
 
+Deno.test("a stored table may have the last owner of a marked partition only in its labels", () => {
+  const bytes = encodeTable(TABLE);
+  assertEquals(decodeTable(bytes), TABLE);
+  const hidden = encodeTable({
+    ...TABLE,
+    partitions: [{ ...ENTRY, last: "" }],
+  });
+  const at = bytes.findIndex((byte, i) => byte !== hidden[i]);
+  assertEquals(decodeTable(bytes.with(at, 0)), TABLE);
+});
+
 const RULES: Record<string, Mutation & { check(parts: typeof PARTS): void }> = {
-  "a node of 0.6.0 sees no handoff of a marked partition": {
-    only: ["wire/"],
-    file: "object_table.ts",
-    code: "isHidden ? 0 :",
-    fault: "",
-    check({ encodeTable }) {
-      const bytes = encodeTable(TABLE);
-      assertEquals(decodeTable(bytes), TABLE);
-      const { length } = encodeTable({ ...TABLE, labels: undefined });
-      assertEquals(decodeTable(bytes.subarray(0, length)).partitions, [{
-        ...ENTRY,
-        last: "",
-      }]);
-    },
-  },
   "a move of replicas repeats the searches that run": {
     only: ["placement/"],
     file: "table_labels.ts",
@@ -188,10 +184,10 @@ Deno.test("relabelling has a bounded rate, shows its progress, and runs no code 
     SearchError,
     "only 0 of 4 partitions",
   );
-  assertEquals([error.reason, orders.counters.unlabelledPartitions], [
-    "incomplete",
-    4,
-  ]);
+  assertEquals(
+    [error.reason, orders.counters.unlabelledPartitions],
+    ["incomplete", 4],
+  );
   const page = await shop.wait(orders.find(where, { partial: true }));
   assertEquals([page.isPartial, page.items.length], [true, 50]);
   await passUntil(shop.clock, () => orders.counters.unlabelledPartitions === 0);

@@ -43,12 +43,21 @@ class Notes extends LogObject<unknown> {
   }
   addAndUndo(): void {
     this.log.append("kept");
-    this.store.transaction(() => {
-      this.log.append("undone");
-      this.log.trim(Infinity);
-      this.store.clear();
-      throw new Error("no");
-    });
+    assertThrows(
+      () =>
+        this.store.transaction(() => {
+          this.log.append("undone");
+          this.log.trim(Infinity);
+          this.store.clear();
+          throw new Error("no");
+        }),
+      Error,
+      "no",
+    );
+  }
+  addAndThrow(): void {
+    this.log.append("undone");
+    throw new Error("no");
   }
   addAndReturnTooMuch(): string {
     this.log.append("undone");
@@ -199,10 +208,11 @@ Deno.test("store.clear() deletes the log and its key, and old cursors diverge", 
     assertEquals(await reasonOf(all(notes, { after })), "diverged");
   }));
 
-Deno.test("a transaction and a refusal undo the changes of the log", () =>
+Deno.test("a transaction, a throw and a refusal undo the changes of the log", () =>
   withNotes(async (notes) => {
     const a = notes.get("a");
-    await assertRejects(() => a.addAndUndo(), Error, "no");
+    await a.addAndUndo();
+    await assertRejects(() => a.addAndThrow(), Error, "no");
     await assertRejects(() => a.addAndReturnTooMuch(), Error, "return less");
     await assertRejects(
       () => a.addTooMuch(),

@@ -6,11 +6,10 @@ import { memoryRegisters } from "../../coordination/memory.ts";
 import { mutantTest, type Mutation } from "../../../tests/harness/_mutant.ts";
 import { simulateStore } from "../../testing.ts";
 import * as keyedObject from "../api/keyed_object.ts";
-import * as definedRules from "../built_in/defined_rules.ts";
 import * as objects from "../objects.ts";
 import type { ObjectsOptions } from "../api/types.ts";
 
-const PARTS = { ...keyedObject, ...definedRules, ...objects };
+const PARTS = { ...keyedObject, ...objects };
 type Parts = typeof PARTS;
 
 /** The keys that get calls. Each passes them on to the next, and the last one back to the first, where they end. */
@@ -24,13 +23,12 @@ interface Bank {
 }
 
 function bankOf(
-  { KeyedObject, internalObjects, DEFINED }: Parts,
+  { KeyedObject, internalObjects }: Parts,
   scope: Scope,
   options: ObjectsOptions,
-  isDefined: boolean,
 ): Bank {
   class Account extends KeyedObject {
-    /** The calls that this instance has run. With the rules of a definition, that includes none that was undone. */
+    /** The calls that this instance has run. That includes none that was undone. */
     readonly #passed = new Set<string>();
     async pay(): Promise<number> {
       // What follows has no variable that names its object.
@@ -44,7 +42,7 @@ function bankOf(
       return n;
     }
     pass(from: string, n: number, hop: number): void {
-      if (isDefined && this.#passed.has(`${hop}/${from}/${n}`)) {
+      if (this.#passed.has(`${hop}/${from}/${n}`)) {
         this.store.append(`${RING.length}/${from}/`, -n);
       }
       this.#passed.add(`${hop}/${from}/${n}`);
@@ -63,8 +61,6 @@ function bankOf(
       return this.store.list(prefix);
     }
   }
-  const rules: definedRules.DefinedRules = { run: (_, code) => code() };
-  if (isDefined) Object.defineProperty(Account, DEFINED, { value: rules });
   const accounts = scope.use(
     "accounts",
     internalObjects(Account, options, { partitions: 4 }),
@@ -87,7 +83,7 @@ function bankOf(
   };
 }
 
-/** Returns what is wrong after a run, or `null`. Even seeds use the rules of a definition. */
+/** Returns what is wrong after a run, or `null`. */
 async function failureOf(parts: Parts, seed: number): Promise<string | null> {
   let registers = memoryRegisters();
   const acknowledged = new Map<string, number>();
@@ -116,7 +112,6 @@ async function failureOf(parts: Parts, seed: number): Promise<string | null> {
             parts,
             scope,
             { registers, storage, copies: 3 },
-            seed % 2 === 0,
           ),
       );
       let seen = -1;

@@ -46,6 +46,7 @@ Deno.test("new replicas get all keys, and do not count before their host has sai
       codec,
       encoder: new Encoder(codec),
       Class: class extends KeyedObject {},
+      isOwnClass: false,
       methods: new Set<string>(),
       nameOf: (key: string) => key,
       ticks: { now: 0 },

@@ -1,9 +1,10 @@
-/** The rules of defined classes and of reads that the simulations do not reach, each with a planted fault. */
+/** The rules of undos, instances and reads that the simulations do not reach, each with a planted fault. */
 import {
   assert,
   assertEquals,
   AssertionError,
   assertRejects,
+  assertThrows,
 } from "@std/assert";
 import { TEST_TIME } from "../../common/timed_work.ts";
 import { mutantTest, type Mutation } from "../../../tests/harness/_mutant.ts";
@@ -30,6 +31,7 @@ function setUp(
     run: (_, code) => code(),
   };
   const instances: Value[] = [];
+  const watched = Promise.withResolvers<void>();
   class Value extends KeyedObject {
     readonly #number = instances.push(this);
     readonly #released = Promise.withResolvers<void>();
@@ -43,8 +45,18 @@ function setUp(
       this.store.set("value", value);
     }
     fail(): void {
+      this.#fail();
+    }
+    #fail(): void {
       this.set(-1);
       throw new Error("refused");
+    }
+    catchFailure(): void {
+      assertThrows(() => this.fail());
+    }
+    override onWatch(): void {
+      watched.resolve();
+      this.#fail();
     }
     setLater(): Promise<void> {
       return Promise.resolve().then(() => this.set(1));
@@ -60,7 +72,7 @@ function setUp(
       this.fail();
     }
     failInQueue(): Promise<void> {
-      return this.exclusive(() => this.fail());
+      return this.exclusive(() => this.#fail());
     }
     wait(): Promise<void> {
       return this.#released.promise;
@@ -76,7 +88,7 @@ function setUp(
     internalObjects(Value, { voters: ["a"] }, { partitions: 1 }),
   );
   const [value, reader] = [values.get("k"), values.get("k", READ_ONLY)];
-  return { values, value, reader, instances, format, log };
+  return { values, value, reader, instances, watched, format, log };
 }
 
 interface Rule extends Mutation {
@@ -93,6 +105,25 @@ const RULES: Readonly<Record<string, Rule>> = {
       assertEquals(await value.get(), undefined);
     },
   },
+  "a call through this is a transaction": {
+    file: "undoable_class.ts",
+    code: "store.undo.atomic(run)",
+    fault: "run()",
+    async check({ value }) {
+      await value.catchFailure();
+      assertEquals(await value.get(), undefined);
+    },
+  },
+  "a hook is a transaction": {
+    file: "object_code.ts",
+    code: "undo.atomic(run)",
+    fault: "run()",
+    async check({ values, value, watched }) {
+      using _ = values.watch("k", { start() {}, event() {} });
+      await watched.promise;
+      assertEquals(await value.get(), undefined);
+    },
+  },
   "the exclusive work of an undone method never begins": {
     file: "object_code.ts",
     code: "undo.add(() => isUndone = true);",
@@ -104,7 +135,7 @@ const RULES: Readonly<Record<string, Rule>> = {
     },
   },
   "an instance stays while one of its methods awaits": {
-    file: "defined_instance.ts",
+    file: "object_instance.ts",
     code: "this.#pending > 0 || ",
     fault: "",
     async check({ value, log }) {
@@ -117,7 +148,7 @@ const RULES: Readonly<Record<string, Rule>> = {
     },
   },
   "a replaced instance can change nothing": {
-    file: "defined_instance.ts",
+    file: "object_instance.ts",
     code: "if (!this.#isReplaced) return store;",
     fault: "if (store) return store;",
     async check({ value, instances, log }) {
@@ -132,7 +163,7 @@ const RULES: Readonly<Record<string, Rule>> = {
   },
   "only a test clock gives each call a new instance": {
     file: "object_code.ts",
-    code: "defined.isUsed = true;",
+    code: "current.isUsed = true;",
     fault: "",
     async check({ value }) {
       assertEquals([await value.instance(), await value.instance()], [1, 1]);

@@ -110,7 +110,7 @@ export function warnOfLostChange(
   );
 }
 
-/** Warns of a change by an instance of a defined class that was replaced. */
+/** Warns of a change by an instance that was replaced. */
 export function warnOfReplacedInstance(
   { misused }: WarningContext,
   title: string,

@@ -71,6 +71,7 @@ class Hosts {
         codec,
         encoder: new Encoder(codec),
         Class: Queue,
+        isOwnClass: false,
         nameOf: (key: string) => key,
         methods: new Set(["push"]),
         piece: PIECE,

@@ -44,7 +44,7 @@ export interface ObjectParts {
   readonly internalObjects: typeof internalObjects;
   /** Runs on a storage that all nodes share, in place of disks. `"slow"` delays some commits, and `"unfenced"` plants a fault in it. */
   readonly database?: "fenced" | "slow" | "unfenced";
-  /** With these two, the class has the rules of a definition. Each write then follows two changes that must be undone. */
+  /** With these two, the class declares its rows. Each write then follows two changes that must be undone. */
   readonly DEFINED?: symbol;
   readonly READ_ONLY?: object;
 }
@@ -194,7 +194,7 @@ export async function runObjects(
       throw new Error("refused");
     }
     write(value: string): string {
-      const before = (DEFINED ? this.#cached : this.read()) ?? "";
+      const before = this.#cached ?? "";
       this.#cached = value;
       this.store.append("", [before, value]);
       const [oldest, ...others] = this.store.entries();

@@ -68,13 +68,13 @@ const FAULTS: Readonly<Record<string, Mutation & { seed: number }>> = {
   },
 };
 
-/** The same for the rules of definitions. Further ones are in `../owner/rules_test.ts`. */
+/** The same for undos and row versions. Further ones are in `../owner/rules_test.ts`. */
 const DEFINED_FAULTS: typeof FAULTS = {
-  "a defined method that throws and keeps its changes": {
+  "a method that throws and keeps its changes": {
     seed: 1,
-    file: "object_code.ts",
-    code: "undo.atomic(() => rules.run(instance, code))",
-    fault: "code()",
+    file: "undo_log.ts",
+    code: "this.#undo(steps, effects);",
+    fault: "",
   },
   "a field that outlives the undo of its row": {
     seed: 1,

@@ -29,10 +29,7 @@ export interface Encoded {
 /** First byte of encoded arguments. */
 const SINGLE = 1;
 const SEVERAL = 2;
-/**
- * First bytes of arguments with marks for `undefined`. The second is neither MessagePack nor JSON, so an owner of
- * 0.5.0 fails the call, instead of passing a mark to its method.
- */
+/** First bytes of arguments with marks for `undefined`. Outboxes store them. */
 const MARKED = [3, 0xc1] as const;
 const NOTHING = encodedIn(new Uint8Array(0));
 const NO_LIST: readonly unknown[] = [];

@@ -13,10 +13,8 @@
  * ```
  *
  * A host is the position of its name, from 1 on, or 0 for nobody. The first names are those of the
- * hosts in the table. Released nodes ignore the last part, and drop it when they change the table.
- *
- * A node of 0.6.0 could accept a handoff without changing the table, and so would leave a mark that is no longer true.
- * So an owned partition with a mark has its `last` only in `labels`, and such a node has to claim it.
+ * hosts in the table.
+ * If a table has `labels`, the `last` in them counts: in a stored table, that of `partition` may be 0.
  */
 import type { Freeze } from "../placement/freeze.ts";
 import type { ObjectTable, PartitionEntry } from "../placement/table.ts";
@@ -74,11 +72,10 @@ export function writeTable(writer: Writer, table: ObjectTable): void {
   writeNames(writer, names);
   writer.u16(hosts.length);
   writer.u16(partitions.length);
-  partitions.forEach(({ owner, epoch, copies, next, last }, n) => {
-    const isHidden = owner !== "" && typeof table.labels?.marks[n] === "string";
+  partitions.forEach(({ owner, epoch, copies, next, last }) => {
     writer.number(numbers.get(owner) ?? 0);
     writer.number(epoch);
-    writer.number(isHidden ? 0 : numbers.get(last) ?? 0);
+    writer.number(numbers.get(last) ?? 0);
     writeHosts(copies);
     writeHosts(next ?? NONE);
   });

@@ -13,7 +13,6 @@ import type { RepeatReason, Repeats } from "../../../behaviours/repeats.ts";
 import { outsideRequest } from "../../../common/async_context.ts";
 import { TEST_TIME } from "../../../common/timed_work.ts";
 import { KeyedObject } from "../../api/keyed_object.ts";
-import { definedRulesOf } from "../../built_in/defined_rules.ts";
 import { traitsOf } from "../../built_in/traits.ts";
 import type { Head } from "../../wire/replica.ts";
 import { clearLosses, countAlarm, hasLosses } from "./alarm_losses.ts";
@@ -293,11 +292,11 @@ export class ObjectAlarm {
     this.#object.flush();
   }
 
-  /** Returns true if a crash now would fire a defined alarm again on the same rows. Unwritten ones commit with its end. */
+  /** Returns true if a crash now would fire the alarm of an application again on the same rows. Unwritten ones commit with its end. */
   #canRepeat(): boolean {
     const { isGone, store } = this.#object;
     return this.#isSpent && !isGone && store.changes.size === 0 &&
-      Boolean(definedRulesOf(this.#context.Class));
+      !traitsOf(this.#context.Class);
   }
 
   #countRepeat(

@@ -1,4 +1,4 @@
-/** Which commit a call waits for. It also runs in Node.js 22, whose async context is slow. */
+/** Which commit a call waits for. */
 import { assertEquals, assertRejects } from "@std/assert";
 import { isSettled } from "../../../tests/_support.ts";
 import { InterruptedError } from "../../api/errors.ts";

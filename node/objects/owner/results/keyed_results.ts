@@ -1,7 +1,7 @@
 /**
  * The results of calls with an idempotency key. Any node may repeat such a call, so no caller can confirm
- * its result, which expires instead. Its row is that of any other result, so that owners of earlier versions
- * preserve it: the key takes the place of the caller, and the time of day that of the number. The timeout has a
+ * its result, which expires instead. Its row is that of any other result:
+ * the key takes the place of the caller, and the time of day that of the number. The timeout has a
  * hash of the arguments.
  *
  * A call of the gateway names its user. A user may take three quarters of the room that the others leave, so

@@ -30,7 +30,7 @@ import {
 /** Length of the numbers in front of a result, and of the length of the name after them, in bytes. */
 const HEADER = 14;
 /**
- * Earlier releases do not read the timeout of a result with an idempotency key. With the first of these bits, its lower
+ * A result with an idempotency key has no use for its timeout. With the first of these bits, its lower
  * 32 are a hash of the arguments. The second says that it stays as long as its hold, or is one.
  */
 const HASHED = 2 ** 47;

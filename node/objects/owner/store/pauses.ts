@@ -32,8 +32,8 @@ function afterMicrotasks(callback: () => void): void {
 }
 
 /**
- * Calls back after the handlers of a promise that has already settled. The next call of the object starts then, so
- * another length would change how the methods of released applications interleave.
+ * Calls back after the handlers of a promise that has already settled. They learn whether an `async` method has ended
+ * without waiting, which no API reveals. The next call of the object starts then.
  */
 export async function afterHandlers(callback: () => void): Promise<void> {
   await null;

@@ -1,5 +1,5 @@
 /**
- * A field may cache a row, and an undo cannot reach it. So the owner replaces the instance of a defined class after an
+ * A field may cache a row, and an undo cannot reach it. So the owner replaces the instance of a class after an
  * undo. A test clock also replaces it between calls, which reveals state that an eviction or a failover would lose.
  *
  * The object stays in memory, with its rows, its alarm and its watchers. To the old instance, it looks like an eviction:
@@ -25,8 +25,14 @@ export interface InstanceOwner extends InstanceContext {
   readonly store: KeyStore;
 }
 
-/** Connects one instance of a defined class to its object, until it is replaced. */
-export class DefinedInstance implements InstanceContext {
+/** The dependencies of an {@linkcode ObjectInstance}. */
+export interface InstanceRules extends WarningContext {
+  /** `true` if the class belongs to devts, so that a test of the application has no mistake to find in it. */
+  readonly isOwnClass: boolean;
+}
+
+/** Connects one instance of a class to its object, until it is replaced. */
+export class ObjectInstance implements InstanceContext {
   /** `true` once a method or a hook has run. */
   isUsed = false;
   /** Number of promises that its methods and hooks have returned, and that have not settled. */
@@ -37,9 +43,9 @@ export class DefinedInstance implements InstanceContext {
   #isReplaced = false;
   #abort: AbortController | null = null;
   readonly #object: InstanceOwner;
-  readonly #context: WarningContext;
+  readonly #context: InstanceRules;
 
-  constructor(object: InstanceOwner, context: WarningContext) {
+  constructor(object: InstanceOwner, context: InstanceRules) {
     this.#object = object;
     this.#context = context;
   }
@@ -61,7 +67,8 @@ export class DefinedInstance implements InstanceContext {
       return false;
     }
     if (onIdle === KeyedObject.prototype.onIdle) {
-      return this.#undos !== undo.undos || isUnderTestClock() && this.isUsed;
+      return this.#undos !== undo.undos ||
+        isUnderTestClock() && this.isUsed && !this.#context.isOwnClass;
     }
     // A class with `onIdle` keeps state in fields on purpose.
     if (hasUndoneChanges) warnOfLostFields(this.#context, this.#object.title);

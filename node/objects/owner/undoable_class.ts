@@ -1,31 +1,33 @@
-/** Gives a class of the application its rules. Built-in classes check before they write, and need no undo. */
-import { type KeyedObject, remoteMethods } from "../api/keyed_object.ts";
+/** Lets a throw undo a method that is called through `this`. The owner sees only the calls from outside. */
+import {
+  type KeyedObject,
+  type ObjectClass,
+  remoteMethods,
+} from "../api/keyed_object.ts";
 import { isAsync } from "../outbox/durable_calls.ts";
 import { KeyStore } from "./store/key_store.ts";
-import { DEFINED, type DefinedRules } from "../built_in/defined_rules.ts";
 
-type AnyClass = new () => KeyedObject<never>;
+type AnyClass = ObjectClass<KeyedObject<never>>;
 
-/** Returns a subclass in which a throw undoes the changes of a method. */
-export function withRules<C extends AnyClass>(
-  Class: C,
-  rules: DefinedRules = { run: (_, code) => code() },
-): C {
-  const Base: AnyClass = Class;
-  // It adds no members.
-  return class extends Base {
+const subclasses = new WeakMap<AnyClass, AnyClass>();
+
+/** Returns the subclass in which each remote method that is not `async` is a transaction of its own. */
+export function undoableClass(Class: AnyClass): AnyClass {
+  return subclasses.getOrInsertComputed(Class, subclassOf);
+}
+
+function subclassOf(Class: AnyClass): AnyClass {
+  return class extends Class {
     static {
       Object.defineProperty(this, "name", { value: Class.name });
-      Object.defineProperty(this, DEFINED, { value: rules });
       for (const name of remoteMethods(Class)) {
         if (isAsync(Class.prototype[name])) continue;
         Object.defineProperty(this.prototype, name, undoable(Class, name));
       }
     }
-  } as C;
+  };
 }
 
-/** Makes a method a transaction of its own in a call through `this`, which the owner does not see. */
 function undoable(Class: AnyClass, name: string): PropertyDescriptor {
   return {
     writable: true,
