@@ -20,7 +20,7 @@ import {
   portOf,
   serveApps,
 } from "./apps_server.ts";
-import { DEFAULTS, load } from "./built.ts";
+import { load } from "./built.ts";
 import { fail } from "./role.ts";
 
 type Main = typeof import("@devts/devts");
@@ -60,7 +60,6 @@ const backend: Backend = {
     const voters = words("voters");
     node = createNode({
       cluster: "bench",
-      ...DEFAULTS,
       logger: quiet,
       storage,
       ...voters.length > 0 && { id: args.text("id"), voters },

@@ -10,7 +10,7 @@ import { sql } from "drizzle-orm";
 import { drizzle } from "drizzle-orm/node-postgres";
 import { bigint, integer, pgTable, text } from "drizzle-orm/pg-core";
 import { answer, type Command, pause, quiet } from "../../harness/serve.ts";
-import { DEFAULTS, load } from "./built.ts";
+import { load } from "./built.ts";
 
 const STEPS = 10;
 const BATCH = 100;
@@ -55,7 +55,6 @@ async function devts(): Promise<System> {
   const storage = postgres(url);
   const node = createNode({
     cluster: "bench",
-    ...DEFAULTS,
     secret,
     logger: quiet,
     storage,
@@ -97,7 +96,9 @@ async function devts(): Promise<System> {
 
 async function dbos(): Promise<System> {
   // @ts-ignore -- installed when it is first needed
-  const { DBOS, DrizzleDataSource } = await import("dbos-transactions");
+  const { DBOS } = await import("@dbos-inc/dbos-sdk");
+  // @ts-ignore -- installed when it is first needed
+  const { DrizzleDataSource } = await import("@dbos-inc/drizzle-datasource");
   await DrizzleDataSource.initializeDBOSSchema(config);
   const source = new DrizzleDataSource("sales", config);
   const flow = DBOS.registerWorkflow(async () => {

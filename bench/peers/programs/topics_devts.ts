@@ -8,7 +8,7 @@ import { getHeapStatistics } from "node:v8";
 import type { Node } from "@devts/devts";
 import type { Consumer, Topic } from "@devts/devts/topics";
 import { collectGarbage, quiet } from "../../harness/serve.ts";
-import { DEFAULTS, load } from "./built.ts";
+import { load } from "./built.ts";
 import { nextOrder, type Order, repeat, serveLog } from "./topics_client.ts";
 
 const { createNode } = await load<typeof import("@devts/devts")>("mod");
@@ -59,7 +59,6 @@ await serveLog(async (args) => {
   const [id, voters] = [args.text("id"), words("voters")];
   node = createNode({
     cluster: "bench",
-    ...DEFAULTS,
     logger: quiet,
     ...place.startsWith("postgres:")
       ? { storage: postgres(place, { callOnly: id === "client" }) }

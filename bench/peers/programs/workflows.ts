@@ -15,7 +15,7 @@ import {
   pause,
   quiet,
 } from "../../harness/serve.ts";
-import { DEFAULTS, load } from "./built.ts";
+import { load } from "./built.ts";
 
 /** Number of steps of a short run. */
 const STEPS = 10;
@@ -57,7 +57,6 @@ async function devts(): Promise<System> {
   );
   const node = createNode({
     cluster: "bench",
-    ...DEFAULTS,
     secret,
     logger: quiet,
     storage: postgres(url),

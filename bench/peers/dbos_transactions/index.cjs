@@ -1,3 +1,0 @@
-exports.DBOS = require("@dbos-inc/dbos-sdk").DBOS;
-exports.DrizzleDataSource =
-  require("@dbos-inc/drizzle-datasource").DrizzleDataSource;
