@@ -3,7 +3,12 @@ import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import pg from "pg";
 import { createNode } from "@devts/devts";
-import { jobs, type Once, type OnceOptions } from "@devts/devts/jobs";
+import {
+  jobs,
+  type Once,
+  type OnceOptions,
+  RetryLater,
+} from "@devts/devts/jobs";
 import { postgres, type PostgresClient } from "@devts/devts/storage/postgres";
 import { memory } from "@devts/devts/transport/memory";
 import { DatabaseAddress } from "../_proxy.ts";
@@ -162,15 +167,19 @@ export class Trial {
     );
   }
 
-  /** Runs a handler that calls `once` with any database. */
+  /** Runs a handler that calls `once` with any database. After a conflict, the result is that of its next run. */
   job(handler: (once: Once) => unknown, runTimeout?: number): Call {
     const { promise: result, resolve } = Promise.withResolvers<unknown>();
     let signal: AbortSignal | undefined;
-    const count = this.#handlers.push((once, given) => {
+    const count = this.#handlers.push(async (once, given) => {
+      if (!signal) this.unstarted--;
       signal = given;
-      this.unstarted--;
-      resolve(handler(once));
-      return result;
+      const run = Promise.try(handler, once);
+      if (await run.then(() => null, (error) => error) instanceof RetryLater) {
+        return;
+      }
+      resolve(run);
+      await result;
     });
     this.unstarted++;
     const id = this.#queue.add(count - 1, runTimeout ? { runTimeout } : {});
