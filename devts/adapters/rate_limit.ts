@@ -11,7 +11,6 @@ import {
   type HitCounter,
   HITS,
   MAX_WINDOW,
-  type Taken,
 } from "../rate_limit/counts.ts";
 import type { RateLimit } from "../rate_limit/mod.ts";
 
@@ -72,7 +71,7 @@ export function rateLimitStore(requests: RateLimit): RateLimitStore {
     // A `keyGenerator` in JavaScript may return anything, such as a missing header.
     const taken = await counter.hit(String(key), count, hit);
     return {
-      totalHits: Math.max(hitsOf(taken), taken.isAllowed ? 0 : refusedFrom),
+      totalHits: Math.max(taken.hits, taken.isAllowed ? 0 : refusedFrom),
       resetTime: new Date(Date.now() + taken.resetAfter),
     };
   };
@@ -186,7 +185,7 @@ export function fastifyRateLimitOptions(
         };
         counter.hit(this.#prefix + key, count, hit).then((taken) => {
           const current = Math.max(
-            hitsOf(taken),
+            taken.hits,
             taken.isAllowed ? 0 : max + 1,
           );
           callback(null, { current, ttl: taken.resetAfter });
@@ -206,8 +205,4 @@ function hitCounterOf(
     name: crypto.randomUUID(),
     hit: (key, count) => requests.take(key, count),
   };
-}
-
-function hitsOf({ hits, isAllowed, limit, remaining }: Taken): number {
-  return hits ?? (isAllowed ? limit - remaining : limit + 1);
 }

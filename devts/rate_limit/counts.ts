@@ -22,7 +22,7 @@ export type Operation =
 
 /** The result of taking. */
 export interface Taken extends RateLimitResult {
-  /** Number of requests in the window. Only a {@linkcode Hit} has it, and owners of 0.3.0 know none. */
+  /** Number of requests in the window. Only a {@linkcode Hit} has it. */
   readonly hits?: number;
 }
 
@@ -43,7 +43,7 @@ export interface HitCounter {
   /** Identifies the limit on its node. */
   readonly name: string;
   /** Counts a request; with 0, only reads. */
-  hit(key: string, count: 0 | 1, hit: Hit): Promise<Taken>;
+  hit(key: string, count: 0 | 1, hit: Hit): Promise<Required<Taken>>;
 }
 
 /** Counts evictions, and warns of the first. */
