@@ -15,13 +15,13 @@ services:
       db:
         condition: service_healthy
   db:
-    image: postgres:17
+    image: postgres:18
     restart: unless-stopped
     environment:
       POSTGRES_USER: app
       POSTGRES_PASSWORD: \${DB_PASSWORD:?set it in .env}
     volumes:
-      - db:/var/lib/postgresql/data
+      - db:/var/lib/postgresql
     healthcheck:
       test: pg_isready --host 127.0.0.1 --username app
       interval: 2s

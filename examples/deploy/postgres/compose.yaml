@@ -23,13 +23,13 @@ services:
       db: { condition: service_healthy }
 
   db:
-    image: postgres:17
+    image: postgres:18
     restart: unless-stopped
     environment:
       POSTGRES_USER: shop
       POSTGRES_PASSWORD: ${DB_PASSWORD:?set it in .env}
       POSTGRES_INITDB_ARGS: --data-checksums
-    volumes: ["data:/var/lib/postgresql/data"]
+    volumes: ["data:/var/lib/postgresql"]
     healthcheck:
       test: [CMD, pg_isready, --host=127.0.0.1, --username=shop]
       interval: 2s
