@@ -13,6 +13,7 @@ import {
 } from "./frameworks/_project.ts";
 
 const PROJECT = variable("VITE_PROJECT");
+const NODE = variable("VITE_NODE");
 const Report = z.object({
   numTotalTests: z.number(),
   numPassedTests: z.number(),
@@ -53,89 +54,87 @@ function probesIn(output: string): string[] {
   return output.match(/^seat=.*/gm) ?? [];
 }
 
-for (const node of variable("NODES").split(",")) {
-  for (const pool of ["its default pool", "vmThreads"]) {
-    Deno.test(`Vitest passes with ${pool} in ${node}`, async () => {
-      const files = await Array.fromAsync(
-        Deno.readDir(new URL("frameworks/vitest", import.meta.url)),
-        ({ name }) => `vitest/${name}`,
-      );
-      const folder = folderWith(Object.fromEntries(
-        ["features.ts", ...files].map((file) => [file, fixture(file)]),
-      ));
-      await using vitest = startNode(node, folder, [
-        "../node_modules/vitest/vitest.mjs",
-        "run",
-        ...pool === "vmThreads" ? ["--pool=vmThreads"] : [],
-        "--testTimeout=120000",
-        "--reporter=default",
-        "--reporter=json",
-        "--outputFile=report.json",
-      ]);
-      await outputOf(vitest);
-      const { numTotalTests, numPassedTests, testResults } = Report.parse(
-        JSON.parse(await Deno.readTextFile(`${folder}/report.json`)),
-      );
-      assert(numTotalTests > 0);
-      assertEquals(numPassedTests, numTotalTests);
-      assertEquals(
-        testResults.length,
-        files.filter((file) => file.endsWith(".test.js")).length,
-      );
-    });
-  }
-
-  Deno.test(`the node of the manual survives a reload of Vite in ${node}`, async () => {
-    await using database = await Postgres.start();
-    const folder = folderWith({ ...LIB, "main.ts": MAIN, "dev.js": DEVELOP });
-    await using server = startNode(node, folder, ["dev.js"], {
-      DATABASE_URL: database.url,
-    });
-    assertEquals(probesIn(await outputOf(server)), [
-      "seat=1 copy=false minified=false caught=true caughtInRun=true",
-      "seat=2 copy=true minified=false caught=true caughtInRun=true",
+for (const pool of ["its default pool", "vmThreads"]) {
+  Deno.test(`Vitest passes with ${pool}`, async () => {
+    const files = await Array.fromAsync(
+      Deno.readDir(new URL("frameworks/vitest", import.meta.url)),
+      ({ name }) => `vitest/${name}`,
+    );
+    const folder = folderWith(Object.fromEntries(
+      ["features.ts", ...files].map((file) => [file, fixture(file)]),
+    ));
+    await using vitest = startNode(NODE, folder, [
+      "../node_modules/vitest/vitest.mjs",
+      "run",
+      ...pool === "vmThreads" ? ["--pool=vmThreads"] : [],
+      "--testTimeout=120000",
+      "--reporter=default",
+      "--reporter=json",
+      "--outputFile=report.json",
     ]);
+    await outputOf(vitest);
+    const { numTotalTests, numPassedTests, testResults } = Report.parse(
+      JSON.parse(await Deno.readTextFile(`${folder}/report.json`)),
+    );
+    assert(numTotalTests > 0);
+    assertEquals(numPassedTests, numTotalTests);
+    assertEquals(
+      testResults.length,
+      files.filter((file) => file.endsWith(".test.js")).length,
+    );
   });
+}
 
-  Deno.test(`a minified bundle with devts inside works in ${node}`, async () => {
-    await using database = await Postgres.start();
-    const folder = folderWith({
-      ...LIB,
-      "main.ts": `${MAIN}
+Deno.test("the node of the manual survives a reload of Vite", async () => {
+  await using database = await Postgres.start();
+  const folder = folderWith({ ...LIB, "main.ts": MAIN, "dev.js": DEVELOP });
+  await using server = startNode(NODE, folder, ["dev.js"], {
+    DATABASE_URL: database.url,
+  });
+  assertEquals(probesIn(await outputOf(server)), [
+    "seat=1 copy=false minified=false caught=true caughtInRun=true",
+    "seat=2 copy=true minified=false caught=true caughtInRun=true",
+  ]);
+});
+
+Deno.test("a minified bundle with devts inside works", async () => {
+  await using database = await Postgres.start();
+  const folder = folderWith({
+    ...LIB,
+    "main.ts": `${MAIN}
         await run();
         process.kill(process.pid, "SIGTERM");`,
-      "vite.config.js":
-        'export default { ssr: { noExternal: true }, build: { ssr: "main.ts", minify: true } };',
-    });
-    await using build = startNode(node, folder, [
-      "../node_modules/vite/bin/vite.js",
-      "build",
-    ]);
-    await outputOf(build);
-    // No package is installed there.
-    const alone = await Deno.makeTempDir();
-    await using cleanup = new AsyncDisposableStack();
-    cleanup.defer(() => Deno.remove(alone, { recursive: true }));
-    await cp(`${folder}/dist`, alone, { recursive: true });
-    write(alone, { "package.json": '{ "type": "module" }' });
-    await using server = startNode(node, alone, ["main.js"], {
-      DATABASE_URL: database.url,
-    });
-    assertEquals(probesIn(await outputOf(server)), [
-      "seat=1 copy=false minified=true caught=true caughtInRun=true",
-    ]);
+    "vite.config.js":
+      'export default { ssr: { noExternal: true }, build: { ssr: "main.ts", minify: true } };',
   });
+  await using build = startNode(NODE, folder, [
+    "../node_modules/vite/bin/vite.js",
+    "build",
+  ]);
+  await outputOf(build);
+  // No package is installed there.
+  const alone = await Deno.makeTempDir();
+  await using cleanup = new AsyncDisposableStack();
+  cleanup.defer(() => Deno.remove(alone, { recursive: true }));
+  await cp(`${folder}/dist`, alone, { recursive: true });
+  write(alone, { "package.json": '{ "type": "module" }' });
+  await using server = startNode(NODE, alone, ["main.js"], {
+    DATABASE_URL: database.url,
+  });
+  assertEquals(probesIn(await outputOf(server)), [
+    "seat=1 copy=false minified=true caught=true caughtInRun=true",
+  ]);
+});
 
-  Deno.test(`the log warns if an earlier signal listener exits at once in ${node}`, async () => {
-    const folder = folderWith({
-      "main.js": `
+Deno.test("the log warns if an earlier signal listener exits at once", async () => {
+  const folder = folderWith({
+    "main.js": `
         import { createNode, exitOnSignal } from "@devts/devts";
         process.on("SIGTERM", () => process.exit(143));
         exitOnSignal(createNode({ cluster: "shop" }));
         setInterval(() => {}, 1_000);
         process.kill(process.pid, "SIGTERM");`,
-    });
-    await using server = startNode(node, folder, ["main.js"]);
-    assertStringIncludes(await outputOf(server, 143), "exits before this node");
   });
-}
+  await using server = startNode(NODE, folder, ["main.js"]);
+  assertStringIncludes(await outputOf(server, 143), "exits before this node");
+});
