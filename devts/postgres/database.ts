@@ -20,7 +20,13 @@ import { backoff } from "@devts/routing/internal";
 import type { Call } from "./call.ts";
 import { despiteConflicts } from "./conflicts.ts";
 import type { Driver, Subscribe } from "./driver.ts";
-import { codeOf, type Failure, failureOf, messageOf } from "./failures.ts";
+import {
+  codeOf,
+  type Failure,
+  failureOf,
+  messageOf,
+  UNKNOWN_OPERATION,
+} from "./failures.ts";
 import { OTHER_INSTANCE } from "./migrations/002_instances.ts";
 import { ATTACH } from "./migrations/007_releases.ts";
 import { OldServersError, prepareSchema } from "./prepare.ts";
@@ -129,7 +135,8 @@ export class Database {
     this.instance = new Instance(context, {
       title: this.title,
       attach: (request) => this.#attach(request),
-      isRefusal: (error) => codeOf(error) === OTHER_INSTANCE,
+      isRefusal: (error) =>
+        [OTHER_INSTANCE, UNKNOWN_OPERATION].includes(codeOf(error)),
     });
     this.lease = new SharedLease(context);
     this.#shared = new SharedStatements({

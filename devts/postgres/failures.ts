@@ -23,6 +23,9 @@ export interface Failure {
 export const INCOMPLETE =
   "The schema of devts is missing or incomplete: restore it, and keep migration tools away from it. If it is gone, servers create an empty one when they start";
 
+/** The SQLSTATE of an unknown operation: the schema has gone back to an earlier version. */
+export const UNKNOWN_OPERATION = "20000";
+
 type Known = readonly [pattern: RegExp, kind: Failure["kind"], advice: string];
 
 /** Each pattern is tested on the code of an error, a space, and its message. Poolers often send no specific code. */
