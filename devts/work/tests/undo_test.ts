@@ -56,6 +56,10 @@ async function start() {
       this.publish(entries, n);
     }
     now(n: number, end: End): unknown {
+      return this.#act(n, end);
+    }
+    /** Is private, as the call of a public method would be a transaction of its own. */
+    #act(n: number, end: End): unknown {
       this.book(n);
       if (end === "own error") throw new RangeError("too little");
       if (end === "own error for a refusal") {
@@ -77,7 +81,7 @@ async function start() {
     }
     // deno-lint-ignore require-await -- applications write such methods
     async soon(n: number, end: End): Promise<unknown> {
-      return this.now(n, end);
+      return this.#act(n, end);
     }
     /** Passes the outcome of `soon` through a number of helpers. */
     // deno-lint-ignore require-await -- applications write such methods
@@ -95,17 +99,17 @@ async function start() {
     }
     async late(n: number, end: End): Promise<unknown> {
       await new Promise<void>((resolve) => clock.after(10, resolve));
-      return this.now(n, end);
+      return this.#act(n, end);
     }
     async transact(n: number, end: End): Promise<unknown> {
       await new Promise<void>((resolve) => clock.after(10, resolve));
-      return this.store.transaction(() => this.now(n, end));
+      return this.store.transaction(() => this.#act(n, end));
     }
     nest(): unknown {
       return this.store.transaction(() => {
         this.book(2);
         try {
-          this.store.transaction(() => this.now(3, "own error"));
+          this.store.transaction(() => this.#act(3, "own error"));
         } catch {
           // The outer one goes on.
         }
@@ -195,7 +199,7 @@ for (const method of ["now", "soon"] as const) {
     await bank.assertBooked([1, 2, 4, 6, 8, 10, 12, 14, 16]);
   });
 
-  Deno.test(`the own error of ${kind} undoes nothing`, async () => {
+  Deno.test(`the own error of ${kind} undoes ${method === "now" ? "it" : "nothing"}`, async () => {
     await using bank = await start();
     const calls = [
       bank.ada[method](2, "own error"),
@@ -204,9 +208,22 @@ for (const method of ["now", "soon"] as const) {
     await bank.clock.settle(
       Promise.all(calls.map((call) => assertRejects(() => call))),
     );
-    await bank.assertBooked([1, 2, 3]);
+    await bank.assertBooked(method === "now" ? [1] : [1, 2, 3]);
   });
 }
+
+Deno.test("a refusal undoes an async method that gets a new instance while later calls wait", async () => {
+  await using bank = await start();
+  const { ada, clock } = bank;
+  const calls = [
+    ada.soon(2, "well"),
+    ada.now(3, "own error"),
+    ada.soon(4, "result"),
+    ada.book(5),
+  ];
+  await clock.settle(Promise.allSettled(calls));
+  await bank.assertBooked([1, 2, 5]);
+});
 
 Deno.test("each refusal undoes a method behind any number of async helpers", async () => {
   await using bank = await start();
