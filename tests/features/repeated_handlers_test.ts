@@ -8,7 +8,7 @@ import { testClock } from "@devts/devts/testing";
 import { topic } from "@devts/devts/topics";
 import { workflow } from "@devts/devts/workflows";
 
-Deno.test("with repeat, each kind of handler doubles a plain update, but none with once or publish", async () => {
+Deno.test("with repeat, each kind of handler repeats a plain update, but none with once or publish", async () => {
   await using db = new PGlite();
   await db.exec("create table counts (name text primary key, n int)");
   const count = (name: string): string =>
@@ -59,9 +59,10 @@ Deno.test("with repeat, each kind of handler doubles a plain update, but none wi
   const names = ["batch", "job", "message", "step"];
   assertEquals((await db.query("select * from counts order by name")).rows, [
     ...names.map((name) => ({ name: `once ${name}`, n: 1 })),
-    ...names.map((name) => ({ name: `plain ${name}`, n: 2 })),
+    // The first transaction of `once` rolls back, so the handler runs a third time.
+    ...names.map((name) => ({ name: `plain ${name}`, n: 3 })),
   ]);
-  assertEquals(Object.values(repeats), names.map(() => [false, true]));
+  assertEquals(Object.values(repeats), names.map(() => [false, true, true]));
   assertEquals((await mails.counts()).waiting, names.length);
 });
 

@@ -104,7 +104,10 @@ Deno.test("a clock that starts after its node finds the alarms that are only sto
 Deno.test("delays, retries, schedules and the retention of jobs follow the clock", async () => {
   using clock = testClock(START);
   await using node = nodeOf();
-  const queue = node.use("mails", jobs<string>({ backoff: HOUR, keep: DAY }));
+  const queue = node.use(
+    "mails",
+    jobs<string>({ backoff: HOUR, backoffJitter: 0, keep: DAY }),
+  );
   const runs: [string, number][] = [];
   queue.work((name, { attempt }) => {
     runs.push([name, (Date.now() - START) / HOUR]);
@@ -261,8 +264,11 @@ Deno.test("three servers pass a month without a failover or a warning", async ()
 });
 
 Deno.test("Temporal.Now follows the clock, and disposing it restores the globals", async () => {
-  const globals =
-    (): unknown[] => [Temporal.Now.instant, Math.random, crypto.randomUUID];
+  const globals = (): unknown[] => [
+    Temporal.Now.instant,
+    Math.random,
+    crypto.randomUUID,
+  ];
   const before = globals();
   {
     using clock = testClock(Date.UTC(2040, 0, 1));

@@ -115,10 +115,10 @@ Deno.test("a method that throws is undone, and its error is that of the step", a
     workflow((step) => step.call("take", stock.get("tea"), "take", 6)),
   );
   const error = await causeOf(orders.result(await orders.start()));
-  assertEquals([error.message, Reflect.get(error, "code")], [
-    "sold out",
-    "empty",
-  ]);
+  assertEquals(
+    [error.message, Reflect.get(error, "code")],
+    ["sold out", "empty"],
+  );
   assertEquals(await stock.get("tea").taken(), 0);
 });
 
@@ -223,7 +223,7 @@ Deno.test("a timeout cancels the child and waits for it, and retry starts it ane
   assertEquals((await orders.get(id))?.state, "running");
   await clock.advance(MINUTE);
   assertEquals((await causeOf(orders.result(id))).name, "TimeoutError");
-  await orders.retry(id);
+  await orders.retry(id, { restart: true });
   await clock.advance(0);
   await parcels.send("a", "go");
   assertEquals(await orders.result(id), "a");
@@ -328,7 +328,7 @@ Deno.test("a child that was cancelled gets other step ids at a retry, also once 
   );
   const id = await orders.start();
   await clock.advance(2 * DAY);
-  await orders.retry(id);
+  await orders.retry(id, { restart: true });
   await clock.advance(0);
   assertEquals(new Set(ids).size, 2);
 });
@@ -468,7 +468,7 @@ Deno.test("a cancelled child that starts again replaces its children with explic
   for (let round = 0; round < 2; round++) {
     await clock.advance(10 * MINUTE);
     assertEquals((await causeOf(orders.result(id))).name, "TimeoutError");
-    await orders.retry(id);
+    await orders.retry(id, { restart: true });
   }
   await clock.advance(0);
   for (const parcel of ["a", "b"]) await parcels.send(parcel, "go");
@@ -684,12 +684,13 @@ Deno.test("a failed child keeps its step ids at a retry, unless it is gone and s
   );
   const id = await orders.start();
   const sizes = [];
-  for (const fate of ["kept", "removed", "kept", "expired"]) {
-    await clock.advance(fate === "expired" ? 2 * DAY : 0);
+  // The failed parent keeps its child beyond the child's own `keepFailed`.
+  for (const fate of ["kept", "removed", "kept", "old"]) {
+    await clock.advance(fate === "old" ? 2 * DAY : 0);
     if (fate === "removed") await sales.remove("a");
-    await orders.retry(id);
+    await orders.retry(id, { restart: fate === "removed" });
     await causeOf(orders.result(id));
     sizes.push(ids.size);
   }
-  assertEquals(sizes, [1, 2, 2, 3]);
+  assertEquals(sizes, [1, 2, 2, 2]);
 });

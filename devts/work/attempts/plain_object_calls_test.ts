@@ -48,6 +48,26 @@ async function start(isRemote: boolean) {
     addAtomically(n: number): void {
       this.store.transaction(() => this.add(n));
     }
+    // deno-lint-ignore require-await -- applications write such methods
+    async addAndFail(): Promise<void> {
+      this.add(1);
+      this.check(-1);
+    }
+    // deno-lint-ignore require-await -- as above
+    async appendAndFail(): Promise<void> {
+      this.append(1);
+      this.check(-1);
+    }
+    // deno-lint-ignore require-await -- as above
+    async removeAndFail(): Promise<void> {
+      this.remove(1);
+      this.check(-1);
+    }
+    // deno-lint-ignore require-await -- as above
+    async passAndFail(): Promise<void> {
+      this.pass(1);
+      this.check(-1);
+    }
     async keep(): Promise<void> {
       this.store.transaction(() => {
         this.add(1);
@@ -108,6 +128,12 @@ async function start(isRemote: boolean) {
 }
 
 const CHANGES = ["add", "append", "remove", "pass", "addLater"] as const;
+const FAILURES = [
+  "addAndFail",
+  "appendAndFail",
+  "removeAndFail",
+  "passAndFail",
+] as const;
 
 for (const isRemote of [false, true]) {
   const where = isRemote ? "from another node" : "on the owner";
@@ -121,7 +147,10 @@ for (const isRemote of [false, true]) {
       }
     });
     assertEquals(shop.warned(), [...methods]);
-    assertMatch(shop.logger.of("warn").join(), /`publish`.*calls_test\.ts:\d/);
+    assertMatch(
+      shop.logger.of("warn").join(),
+      /publish\(\).*calls_test\.ts:\d/,
+    );
     assertEquals(await shop.ada.sum(), 3);
   });
 
@@ -167,28 +196,34 @@ for (const isRemote of [false, true]) {
     assertEquals(shop.warned(), []);
   });
 
-  Deno.test(`${where}, a throw after a change warns once for each method, and the change stays`, async () => {
+  Deno.test(`${where}, an async method that throws after a change warns once for each method, and the change stays`, async () => {
     await using shop = await start(isRemote);
     for (const key of ["ada", "eve"]) {
-      for (const method of CHANGES) {
-        await assertRejects(() => shop.points.get(key)[method](-1));
+      for (const method of FAILURES) {
+        await assertRejects(() => shop.points.get(key)[method]());
       }
     }
     assertEquals(
       shop.warned(),
-      CHANGES.map((name) => `${name}() of Points threw`),
+      FAILURES.map((name) => `${name}() of Points threw`),
     );
     assertMatch(
       shop.logger.of("warn").join(),
       /store\.transaction.*calls_test\.ts:\d/,
     );
-    assertEquals(await shop.ada.sum(), -2);
+    assertEquals(await shop.ada.sum(), 1);
   });
 
-  Deno.test(`${where}, a throw before a change, or in or after a transaction, does not warn`, async () => {
+  Deno.test(`${where}, a throw that undoes its changes, or follows a transaction, does not warn`, async () => {
     await using shop = await start(isRemote);
     for (
-      const method of ["check", "addAtomically", "refused", "keep"] as const
+      const method of [
+        ...CHANGES,
+        "check",
+        "addAtomically",
+        "refused",
+        "keep",
+      ] as const
     ) {
       await assertRejects(() => shop.ada[method](-1));
     }
