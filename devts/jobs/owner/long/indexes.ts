@@ -25,7 +25,7 @@ import {
   WAKE,
 } from "../index_rows.ts";
 
-/** Ends the `keyRules` of an owner with `fair`. Any other owner, also one of 0.6.0, replaces them. */
+/** Ends the `keyRules` of an owner with `fair`. Any other owner replaces them. */
 const FAIR = ",fair";
 
 const EMPTY: Omit<Totals, "keyRules"> = {

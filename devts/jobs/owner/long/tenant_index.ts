@@ -1,5 +1,5 @@
 /**
- * Reads and rebuilds the index of ready jobs by tenant. An owner without `fair`, such as one of 0.6.0, does not update
+ * Reads and rebuilds the index of ready jobs by tenant. An owner without `fair` does not update
  * that index. So the next owner rebuilds it, and until then starts jobs by their age:
  *
  * ```text
