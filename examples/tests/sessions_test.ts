@@ -90,15 +90,22 @@ Deno.test("sessions stay while three servers are restarted one after the other, 
     const browser = new Browser(balanced, offset);
     await browser.get("/login");
     const expected: string[] = [];
-    const tab = async (name: string): Promise<void> => {
+    // Two tabs change different fields of one session at the same time.
+    const fillCart = async (): Promise<void> => {
       for (let i = 0; !isOver; i++) {
-        await browser.get(`/add/${name}${i}`);
-        expected.push(`${name}${i}`);
+        await browser.get(`/add/tea${i}`);
+        expected.push(`tea${i}`);
         const cart = await browser.cart();
-        assert(cart?.[`${name}${i}`], `${name}${i} is missing`);
+        assert(cart?.[`tea${i}`], `tea${i} is missing`);
       }
     };
-    await Promise.all([tab("left"), tab("right")]);
+    const changeTheme = async (): Promise<void> => {
+      await browser.get("/theme/0");
+      for (let i = 1; !isOver; i++) {
+        assertEquals(await browser.get(`/theme/${i}`), `${i - 1}`);
+      }
+    };
+    await Promise.all([fillCart(), changeTheme()]);
     const cart = await browser.cart();
     assertEquals(Object.keys(cart ?? {}).sort(), expected.sort());
   });

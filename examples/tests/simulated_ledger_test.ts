@@ -77,7 +77,7 @@ for (const storage of ["disks", "restored disks", "PGlite"]) {
             ({ accounts }) =>
               accounts.get(from, { idempotencyKey: id }).transfer(to, 7, id)
                 .catch((error) =>
-                  assert(mayLose && error instanceof RangeError)
+                  assert(mayLose && error.name === "RangeError")
                 ),
           );
         }));
