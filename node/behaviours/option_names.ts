@@ -66,7 +66,12 @@ export function refuseUnknown(
   options: unknown,
   names: Readonly<Record<string, unknown>>,
 ): void {
-  checkOptionNames("Cannot use these options", options ?? undefined, names);
+  try {
+    checkOptionNames("Cannot use these options", options ?? undefined, names);
+  } catch (error) {
+    // The stack begins deep inside the feature.
+    throw new TypeError(reasonOf(error) + see(new CallSite().line()));
+  }
 }
 
 /**
@@ -116,7 +121,7 @@ export function warnOfUnknown(
  * for any other: an option that has no meaning must not stop a server or its jobs.
  *
  * @param what Starts the message of the error.
- * @throws {TypeError} If an option resembles one that is not given.
+ * @throws {TypeError} If an option resembles one that is not given, or the options are a string.
  */
 export function refuseMisspelled(
   what: string,
@@ -124,6 +129,9 @@ export function refuseMisspelled(
   options: unknown,
   names: Readonly<Record<string, unknown>>,
 ): void {
+  if (typeof options === "string") {
+    throw optionsError(null, refuseMisspelled, options, names);
+  }
   const given = propertiesOf(options);
   for (const name in given) {
     if (Object.hasOwn(names, name)) continue;

@@ -100,15 +100,19 @@ await fails(() => void createNode(untyped({ clustr: "shop" }))); // says: write 
 await fails(() => void createNode("shop" as never)); // says: pass an object with cluster
 await fails(() => void createNode({ cluster: "a", secret: "b" })); // says: make one with
 await fails(() => void rateLimit(untyped({ max: 5 }))); // says: `limit` is missing; there is no option `max`
-one.use("typo 1", objects(Room, untyped({ ...memory(), copie: 1 }))); // says: write `copies`
-one.use("typo 2", jobs(untyped({ ...memory(), attempt: 1 }))); // says: write `attempts`
-one.use("typo 3", sessions(untyped({ ...memory(), time: 1 }))); // says: no option `time`, only voters
+const copie = untyped({ ...memory(), copie: 1 });
+await fails(() => void one.use("typo 1", objects(Room, copie))); // says: write `copies`
+const attempt = untyped({ ...memory(), attempt: 1 });
+await fails(() => void one.use("typo 2", jobs(attempt))); // says: write `attempts`
+const time = untyped({ ...memory(), time: 1 });
+await fails(() => void one.use("typo 3", sessions(time))); // says: no option `time`, only voters
 one.use("short", rateLimit({ ...memory(), limit: 1, window: 60 })); // says: a minute is 60_000
 one.use("short 2", jobs({ ...memory(), lease: 30 })); // says: half a minute is 30_000
-one.use("voter 1", objects(Room, untyped({ ...memory(), voter: ["one"] }))); // says: write `voters`
+const voter = untyped({ ...memory(), voter: ["one"] });
+await fails(() => void one.use("voter 1", objects(Room, voter))); // says: write `voters`
 await fails(() => void objects(Cart as never, memory())); // says: write `class Cart extends KeyedObject`
 await fails(() => void objects(untyped(memory()), untyped({}))); // says: pass their class first
-one.use("voter 2", coordination(untyped({ ...memory(), voter: ["one"] }))); // says: write `voters`
+await fails(() => void one.use("voter 2", coordination(voter))); // says: write `voters`
 await fails(() => void coordination({ registers: memoryRegisters as never })); // says: write memoryRegisters()
 await fails(() => void objects(Room, { storage: Map as never, voters: [] })); // says: call it
 const unset = untyped({ voters: undefined, limit: 1, window: 1_000 });
@@ -164,14 +168,17 @@ await fails(() => void two.emit("order", new URL("a:b"))); // says: send String(
 await fails(() => void two.emit("order", new RangeError("x"))); // says: send { message: error.message }
 
 // State and coordination
-const stock = one.use("typo 4", map(untyped({ storrage: memoryStorage() }))); // says: write `storage`
-await fails(() => void one.use("typo 4", map())); // says: give this one another name
-const orders = one.use("typo 5", log(untyped({ maxEntris: 5 }))); // says: write `maxEntries`
+await fails(() => void one.use("typo 4", map(untyped({ storrage: 1 })))); // says: write `storage`
+const stock = one.use("taken", map());
+await fails(() => void one.use("taken", map())); // says: give this one another name
+await fails(() => void one.use("typo 5", log(untyped({ maxEntris: 5 })))); // says: write `maxEntries`
+const orders = one.use("orders", log());
 const visits = one.use("typo 6", counter());
-stock.set("tea", 3, untyped({ tll: 5_000 })); // says: write `ttl`
-stock.delete("tea", untyped({ ifVersoin: "1" })); // says: write `ifVersion`
-orders.append("tea", untyped({ durabilty: "memory" })); // says: write `durability`
-visits.add(1, untyped({ durabilty: "memory" })); // says: write `durability`
+await fails(() => void stock.set("tea", 3, untyped({ tll: 5_000 }))); // says: write `ttl`
+await fails(() => void stock.delete("tea", untyped({ ifVersoin: "1" }))); // says: write `ifVersion`
+const durabilty = untyped({ durabilty: "memory" });
+await fails(() => void orders.append("tea", durabilty)); // says: write `durability`
+await fails(() => void visits.add(1, durabilty)); // says: write `durability`
 await fails(() => void stock.set("tea", undefined)); // says: use delete, or null
 await fails(() => void stock.set("tea", 3, { durability: "all" })); // says: pass `replicas`
 await fails(() => void visits.add(0.5)); // says: an integer of 0 or more
@@ -190,7 +197,7 @@ await fails(() => void coordination({ voters: ["one", "two"] })); // says: name 
 const registers = memoryRegisters();
 const agreed = one.use("agreed", coordination({ registers }));
 agreed.set("tea", 3, { since: 7 }); // says: the call was not awaited
-agreed.lock("report", untyped({ singal: 1 })).catch(() => {}); // says: write `signal`
+await fails(async () => await agreed.lock("report", untyped({ singal: 1 }))); // says: write `signal`
 await fails(async () => await agreed.set("tea", 3, { since: 7 })); // says: it has changed since
 
 // Objects, and what is made of them
@@ -223,11 +230,12 @@ const mails = one.use("mails", jobs<unknown>(around));
 mails.add(() => 1); // says: the call was not awaited
 await fails(() => void jobs({ ...around, concurrency: 0 })); // says: must be a number from 1
 await fails(() => void mails.work(untyped([]))); // says: pass a function that processes one
-await mails.add(1, untyped({ dely: 5_000 })); // says: write `delay`
+await fails(async () => await mails.add(1, untyped({ dely: 5_000 }))); // says: write `delay`
 await fails(async () => await mails.result("none")); // says: There is no job
 await fails(async () => await mails.add(() => 1)); // says: leave it out
 await mails.schedule("night", "0 2 * * *");
-await mails.schedule("night", "0 2 * * *", untyped({ timezone: "UTC" })); // says: write `timeZone`
+const timezone = untyped({ timezone: "UTC" });
+await fails(async () => await mails.schedule("night", "0 2 * * *", timezone)); // says: write `timeZone`
 const all = one.use("sessions", sessions(around));
 await all.create("ada", {}, 3_600); // says: an hour is 3_600_000
 await fails(async () => await all.create("ada", {}, NaN)); // says: pass a number
@@ -256,15 +264,15 @@ await fails(() => void one.use("typo 9", untyped(new Map()))); // says: pass a b
 await fails(() => void new Room()); // says: get it from objects(Room, …)
 await fails(() => void stock.watch("tea" as never)); // says: pass a function first
 await fails(() => void stock.set(untyped({ tea: 3 }), 3)); // says: a key is a string
-stock.set("tea", 3, untyped({ EX: 60 })); // says: there is no option `EX`
+await fails(() => void stock.set("tea", 3, untyped({ EX: 60 }))); // says: there is no option `EX`
 stock.set("tea", 3, { ttl: 60 }); // says: a minute is 60_000
-await mails.add("welcome", untyped({ to: "ada" })); // says: takes no name
-await mails.add(2, untyped({ lifo: true })); // says: there is no option `lifo`
+await fails(async () => await mails.add("welcome", untyped({ to: "ada" }))); // says: takes no name
+await fails(async () => await mails.add(2, untyped({ lifo: true }))); // says: there is no option `lifo`
 await fails(() => void mails.list("completed" as never)); // says: one of waiting, running, done, failed
 await fails(() => void mails.work("welcome" as never, untyped(() => {}))); // says: pass a function that processes one
 const reports = one.use("reports", jobs(memory()));
 await fails(async () => await reports.schedule("night", "every day")); // says: five fields
-agreed.lock("night", untyped(() => {})); // says: a callback has no effect
+await fails(async () => await agreed.lock("night", untyped(() => {}))); // says: as the options: pass an object with
 logins.take("bob"); // says: a promise, which is always true
 all.get("none"); // says: a promise, which is always true
 `${two.request("one", "sells")}`; // says: its promise is in a text
