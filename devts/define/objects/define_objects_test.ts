@@ -107,6 +107,30 @@ testDefined(
 );
 
 testDefined(
+  "a step.call is undone if its result cannot be sent",
+  async ({ start }) => {
+    class Report extends DefinedObject {
+      count(): number {
+        return this.store.get("count") ?? 0;
+      }
+      print(): string {
+        this.store.set("count", 1);
+        return "x".repeat(2_000_000);
+      }
+    }
+    const reports = define.objects("reports", Report);
+    const flow = define.workflow(
+      "flow",
+      (step) => step.call("print", reports.at("a")).print(),
+    );
+    const { app } = await start({ reports, flow });
+    const id = await app.flow.start();
+    await assertRejects(() => app.flow.result(id), Error, "print() of Report");
+    assertEquals(await app.reports.get("a").count(), 0);
+  },
+);
+
+testDefined(
   "a test clock leaves a session the exact expiry in its field",
   async ({ clock, start }) => {
     const { app } = await start({ all: define.use("all", sessions()) });

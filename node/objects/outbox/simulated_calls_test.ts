@@ -167,12 +167,12 @@ const FAULTS: Readonly<Record<string, Mutation & { seed: number }>> = {
     seed: 1,
   },
   "a call that throws keeps its changes": {
-    file: "call_receiver.ts",
-    code: "callee.store.undo.transaction(() => this.#run(method, call));",
-    fault: "this.#run(method, call);",
+    file: "undo_log.ts",
+    code: "this.#undo(steps, effects);",
+    fault: "",
     seed: 1,
   },
-  "a call that throws leaves the fields of a defined class": {
+  "a call that throws leaves the fields of its class": {
     file: "undo_log.ts",
     code: "this.undos++;",
     fault: "",
@@ -196,7 +196,7 @@ for (const [name, { seed: first, ...fault }] of Object.entries(FAULTS)) {
   Deno.test(mutantTest(
     `the simulation finds it if ${name}`,
     { ...fault, folder: "node/objects/" },
-    ["keyed_object.ts", "defined_rules.ts", "objects.ts"],
+    ["keyed_object.ts", "objects.ts"],
     async (mutant) => {
       const parts: Parts = Object.assign({ ...PARTS }, mutant);
       let failure: string | null = null;
