@@ -284,7 +284,9 @@ class QuicTransport implements Transport {
       return await ports[0].use(connect);
     }
     const from = anyAddressFor(target.hostname);
-    return await connect(this.#dialling.getOrInsertComputed(from, bindTo));
+    return await connect(
+      this.#dialling.getOrInsertComputed(from, () => bindTo(from)),
+    );
   }
 }
 

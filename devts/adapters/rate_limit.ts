@@ -203,6 +203,10 @@ function hitCounterOf(
 ): HitCounter {
   return requests[HITS] ?? {
     name: crypto.randomUUID(),
-    hit: (key, count) => requests.take(key, count),
+    async hit(key, count) {
+      const taken = await requests.take(key, count);
+      const { isAllowed, limit, remaining } = taken;
+      return { ...taken, hits: isAllowed ? limit - remaining : limit + 1 };
+    },
   };
 }

@@ -66,6 +66,21 @@ Deno.test("rateLimitStore() limits the requests of Hono", () =>
     assertEquals(statuses, [200, 200, 200, 429]);
   }));
 
+Deno.test("rateLimitStore() counts with a limit that the application has wrapped", () =>
+  withLimit(async ({ rule, ready, counters, take, giveBack, reset }) => {
+    const store = rateLimitStore({
+      rule,
+      ready,
+      counters,
+      take,
+      giveBack,
+      reset,
+    });
+    for (const hits of [1, 2, 3, 4, 4]) {
+      assertEquals((await store.increment("ada")).totalHits, hits);
+    }
+  }));
+
 Deno.test("rateLimitStore() keeps its limit if that of the middleware is higher", () =>
   withLimit(async (requests) => {
     const app = new Hono();
