@@ -5,11 +5,15 @@ import { registerSuite } from "./suites/suite.ts";
 
 // -- Suites --
 
-registerSuite("registerSuite()", {
-  "no node fails while all are alive": () => {
-    throw new Error("The test was not skipped");
+registerSuite(
+  "registerSuite()",
+  {
+    "no node fails while all are alive": () => {
+      throw new Error("The test was not skipped");
+    },
   },
-}, { "nobody fails while all live": "by a former name of the test" });
+  { "no node fails while all are alive": "it would fail" },
+);
 
 // -- VirtualClock --
 
@@ -211,10 +215,10 @@ Deno.test("VirtualNetwork.disconnect() ends a link after the packets that were s
   network.disconnect("a", "b");
   network.clock.run();
   assertEquals(payloads(network, "b"), [1]);
-  assertEquals([
-    ...network.node("a").neighbours,
-    ...network.node("b").neighbours,
-  ], []);
+  assertEquals(
+    [...network.node("a").neighbours, ...network.node("b").neighbours],
+    [],
+  );
   assertEquals([...network.node("b").router.nodes], []);
 });
 
