@@ -217,6 +217,8 @@ Deno.test(
         await eventually(() => performance.now() - crashedAt > 11_000);
         await database.restart();
         await old.ask("hall.say", "third");
+        // Until then, it would not log the cause of a further failure.
+        await old.logs("answers again");
         assertEquals(await schemaOf(url), 6);
       },
       async "a server goes on once they are gone, and one that was only paused commits nothing"() {
