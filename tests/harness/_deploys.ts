@@ -41,14 +41,14 @@ export class Deploys extends AsyncDisposableStack {
     return this.#starts.filter((one) => seen.size === seen.add(one).size);
   }
 
-  /** Starts a server with the packages of a checkout, and resolves once it is ready. */
-  async start({ root = ROOT, callOnly = false } = {}): Promise<Server> {
+  /** Starts a server, and resolves once it is ready. */
+  async start({ callOnly = false } = {}): Promise<Server> {
     const [secret, url, ledger] = [this.#secret, this.#url, this.#ledger];
     const settings: Settings = { secret, url, ledger, callOnly };
     const server = this.use(
       new Server([
         ...[Deno.execPath(), "run", "-A", "--no-check", "--config"],
-        ...[new URL("deno.json", root).pathname, PROGRAM],
+        ...[new URL("deno.json", ROOT).pathname, PROGRAM],
         JSON.stringify(settings),
       ]),
     );

@@ -21,66 +21,43 @@ export function pause(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
 }
 
-/** Options of an {@linkcode ObjectsCluster}. */
-interface ClusterOptions {
-  /** `true` if the nodes also have a queue. */
-  readonly hasJobs?: boolean;
-  /** The checkout whose packages the nodes start with, such as a released version. */
-  readonly root?: URL;
-}
-
 /** Three hosts with files of their own, and a node that only calls. */
 export class ObjectsCluster implements AsyncDisposable {
   readonly #nodes = new Map<string, ObjectsProcess>();
   readonly #addresses = new Map<string, string>();
   readonly #folder: string;
   readonly #timeout: number;
-  readonly #hasJobs: boolean;
 
-  private constructor(folder: string, timeout: number, hasJobs: boolean) {
-    this.#hasJobs = hasJobs;
+  private constructor(folder: string, timeout: number) {
     this.#folder = folder;
     this.#timeout = timeout;
   }
 
   /** `timeout` is the time limit of calls, in ms. */
-  static async start(
-    timeout = 30_000,
-    { hasJobs = false, root }: ClusterOptions = {},
-  ): Promise<ObjectsCluster> {
+  static async start(timeout = 30_000): Promise<ObjectsCluster> {
     const folder = await Deno.makeTempDir();
-    const cluster = new ObjectsCluster(folder, timeout, hasJobs);
-    for (const id of [...HOSTS, "caller"]) await cluster.restart(id, root);
+    const cluster = new ObjectsCluster(folder, timeout);
+    for (const id of [...HOSTS, "caller"]) await cluster.restart(id);
     await Promise.all([...HOSTS, "caller"].map((id) => cluster.ready(id)));
     return cluster;
   }
 
-  /** Starts a node, again if it has run before. `root` is the checkout whose packages it uses. */
-  async restart(id: string, root?: URL): Promise<void> {
+  /** Starts a node, again if it has run before. */
+  async restart(id: string): Promise<void> {
     await this.#nodes.get(id)?.[Symbol.asyncDispose]();
     const file = `${this.#folder}/${id}.db`;
-    const node = new ObjectsProcess(
-      {
-        id,
-        voters: HOSTS,
-        timeout: this.#timeout,
-        hasJobs: this.#hasJobs,
-        ...HOSTS.includes(id) ? { file } : {},
-      },
-      [],
-      root,
-    );
+    const node = new ObjectsProcess({
+      id,
+      voters: HOSTS,
+      timeout: this.#timeout,
+      ...HOSTS.includes(id) ? { file } : {},
+    });
     this.#nodes.set(id, node);
     const address = this.#addresses.get(id) ?? "tcp://127.0.0.1:0";
     this.#addresses.delete(id);
     const others = [...this.#addresses.values()];
     this.#addresses.set(id, String(await node.order("listen", address)));
     if (others.length > 0) await node.order("join", ...others);
-  }
-
-  /** Lets nodes start again after all have stopped: the first one joins nobody. */
-  forgetAddresses(): void {
-    this.#addresses.clear();
   }
 
   async ready(id: string): Promise<void> {

@@ -1,7 +1,7 @@
 // deno-lint-ignore-file no-console -- it answers on stdout
 
 /**
- * A server with a long queue and a large key, also for the packages of 0.4.0. Its arguments are the URL of
+ * A server with a long queue and a large key, also for the previous release. Its arguments are the URL of
  * PostgreSQL or the path of a file, and optionally `maxJobs`. It takes the commands of `command_process.ts`.
  */
 import process from "node:process";

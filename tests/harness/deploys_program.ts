@@ -2,7 +2,7 @@
 
 /**
  * A server with steps, jobs, messages and methods, which note each of their starts in a file. Its argument is the JSON
- * of its {@linkcode Settings}. It takes the commands of `command_process.ts`, and also runs on the previous release.
+ * of its {@linkcode Settings}. It takes the commands of `command_process.ts`.
  */
 import { appendFileSync } from "node:fs";
 import process from "node:process";

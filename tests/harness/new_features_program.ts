@@ -2,7 +2,7 @@
 
 /**
  * A server with SQLite, whose new version awaits calls of new features before it is ready. Its argument is the JSON of
- * its {@linkcode Settings}. It takes the commands of `command_process.ts`. It also runs on the previous release.
+ * its {@linkcode Settings}. It takes the commands of `command_process.ts`.
  */
 import process from "node:process";
 import { createInterface } from "node:readline";

@@ -19,8 +19,6 @@ export interface ObjectsSettings {
   readonly insecure?: boolean;
   /** Time limit of its calls, in ms. */
   readonly timeout?: number;
-  /** `true` if it also has a queue, and processes its jobs. */
-  readonly hasJobs?: boolean;
 }
 
 /** A node with objects in its own process. It carries out commands concurrently. */
@@ -29,17 +27,15 @@ export class ObjectsProcess extends CommandProcess {
    * Starts a process.
    *
    * @param through A command that runs it, such as `ip netns exec NAME`.
-   * @param root The checkout whose packages it uses, such as a released version.
    */
   constructor(
     settings: ObjectsSettings,
     through: readonly string[] = [],
-    root: URL = ROOT,
   ) {
     super([
       ...through,
       ...[Deno.execPath(), "run", "-A", "--no-check", "--no-prompt"],
-      ...["--config", new URL("deno.json", root).pathname],
+      ...["--config", new URL("deno.json", ROOT).pathname],
       ...[PROGRAM.pathname, JSON.stringify(settings)],
     ]);
   }

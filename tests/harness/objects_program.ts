@@ -2,12 +2,9 @@
  * The program that an `ObjectsProcess` runs: a node with objects that count. It carries out commands as
  * `node_program.ts` does. SIGTERM drains the node.
  *
- * It imports published packages alone, so that version 0.3.0 of them can run it too.
- *
  * @module
  */
 import { createNode } from "@devts/devts";
-import { jobs } from "@devts/devts/jobs";
 import { KeyedObject, objects } from "@devts/node/objects";
 import { sqlite } from "@devts/node/storage/sqlite";
 import { wrapConnection, wrapTransport } from "@devts/transport";
@@ -73,10 +70,6 @@ const node = createNode({
 });
 const data = { voters, timeout, ...file ? { storage: sqlite(file) } : {} };
 const counts = node.use("counts", objects(Count, data));
-const doubles = settings.hasJobs
-  ? node.use("doubles", jobs<number, number>({ ...data, keep: 3_600_000 }))
-  : null;
-if (file) doubles?.work((value) => 2 * value);
 
 /** An acknowledged call of `add`, with its times in ms. */
 type Acknowledged = [
@@ -149,11 +142,7 @@ async function addInLoop(keys: number): Promise<void> {
 const COMMANDS: Readonly<Record<string, (args: Args) => unknown>> = {
   listen: (args) => node.listen(args.text(0)),
   join: (args) => node.join(...args.texts(0)),
-  ready: async () => void await Promise.all([counts.ready, doubles?.ready]),
-  /** Adds a job that doubles a number, with an id and a delay. */
-  addJob: (args) =>
-    doubles?.add(args.number(1), { id: args.text(0), delay: args.number(2) }),
-  result: (args) => doubles?.result(args.text(0)),
+  ready: () => counts.ready,
   add: (args) => counts.get(args.text(0)).add(args.number(1)),
   sum: (args) => counts.get(args.text(0)).sum(),
   /** Returns the id of the node that owns a key. */

@@ -10,9 +10,9 @@ const ROOMS = Array.from({ length: 24 }, (_, i) => `room ${i}`);
 const CLIENTS = 6;
 const PACE = 20;
 
-/** Returns the command of a server on Deno, with the packages of a checkout. */
-export function commandOf(root: URL = ROOT): string[] {
-  const config = new URL("deno.json", root).pathname;
+/** Returns the command of a server on Deno. */
+export function commandOf(): string[] {
+  const config = new URL("deno.json", ROOT).pathname;
   return [
     Deno.execPath(),
     "run",
