@@ -10,8 +10,7 @@ const marks = new Map<number, object>();
 /** Calls the function of a step. The runs that it awaits get this depth. */
 export function awaitingAt<T>(depth: number, work: () => T): T {
   if (depth === 0) return work();
-  const mark = marks.get(depth) ?? {};
-  marks.set(depth, mark);
+  const mark = marks.getOrInsert(depth, {});
   return inSection(mark, work);
 }
 

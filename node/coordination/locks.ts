@@ -149,8 +149,8 @@ export class Locks {
     const time = end > 0 ? Math.min(pause, end) : pause;
     // An attempt that fails at once may give the hint itself, so even that waits for the event loop.
     const cancel = clock.after(this.hints(key) === since ? time : 0, wake);
-    const waiting = this.#waiting.get(key) ?? new Set();
-    this.#waiting.set(key, waiting.add(wake));
+    const waiting = this.#waiting.getOrInsertComputed(key, () => new Set());
+    waiting.add(wake);
     signal?.addEventListener("abort", wake);
     await promise;
     cancel();

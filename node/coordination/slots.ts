@@ -186,9 +186,10 @@ export class SlotRegisters implements OwnRegisters {
     if (this.#isClosed) throw closedError();
     checkLengths(key, null);
     const at = hashText(key) % SLOTS;
-    const slot = this.#slots.get(at) ??
-      new Slot(at, this.#store, this.#context);
-    this.#slots.set(at, slot);
+    const slot = this.#slots.getOrInsertComputed(
+      at,
+      () => new Slot(at, this.#store, this.#context),
+    );
     this.#recent.delete(slot);
     this.#recent.add(slot);
     const [oldest] = this.#recent;

@@ -6,7 +6,7 @@
  * These further ones have no form that a search can find:
  *
  * - `result_holders.ts` looks for the ids of steps in an idempotency key, as applications pass only that string.
- * - `outgoing_calls.ts` attributes a call to the method of the same microtask, as async context is slow in Node.js 22.
+ * - `outgoing_calls.ts` attributes a call to the method of the same microtask, if that method has awaited for the first time, and so has no async context.
  * - `watched_promise.ts` notices an `await` by a getter, to report failures that nobody awaits.
  * - `shared_callbacks.ts` recognizes `Promise.race` by the callbacks that it passes to `then`, only to refuse a swallowed message.
  * - `pg_pool.ts` removes broken connections from a pool of pg by private methods, as Drizzle never releases them.

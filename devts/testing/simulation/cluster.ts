@@ -171,8 +171,10 @@ export class Cluster implements Surroundings {
   #boot(machine: VirtualMachine): void {
     const { id } = machine;
     const server = new Server(this, machine);
-    const disk = this.disks.get(id) ?? new Disk({ selects: true });
-    this.disks.set(id, disk);
+    const disk = this.disks.getOrInsertComputed(
+      id,
+      () => new Disk({ selects: true }),
+    );
     this.servers.set(id, server);
     const start = (): Promise<void> =>
       server.start(this.setup, disk).catch((error) => {

@@ -67,8 +67,8 @@ export class Readers {
 
   /** Makes a wait the keeper of its message. `resolve` is called if the function uses it while it has that. */
   keep(call: Call, name: string, resolve: () => void): void {
-    const keepers = this.#keepers.get(name) ?? new Set();
-    this.#keepers.set(name, keepers.add(call));
+    const keepers = this.#keepers.getOrInsertComputed(name, () => new Set())
+      .add(call);
     call.interest.onUse = () => keepers.delete(call) && resolve();
   }
 

@@ -123,7 +123,7 @@ export class RemoteSteps {
   #remoteOf(executor: Executor): Remote {
     const { epoch, silence = 0 } = executor;
     const now = this.#context.scope.clock.now();
-    const remote = this.#all.get(epoch) ?? {
+    return this.#all.getOrInsertComputed(epoch, () => ({
       executor,
       steps: new Map(),
       lease: new LeaseTimer(
@@ -132,9 +132,7 @@ export class RemoteSteps {
         silence,
         () => this.#run.changed(false),
       ),
-    };
-    this.#all.set(epoch, remote);
-    return remote;
+    }));
   }
 
   #whyLost({ executor, lease }: Remote): RepeatReason | null {

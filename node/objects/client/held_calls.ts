@@ -27,8 +27,7 @@ export class HeldCalls<Call extends HeldCall> {
   add(call: Call, isBlocked: boolean): void {
     call.isHeld = true;
     if (isBlocked) this.#blocked.add(call);
-    const queue = this.#queues.get(call.key) ?? new Set();
-    this.#queues.set(call.key, queue.add(call));
+    this.#queues.getOrInsertComputed(call.key, () => new Set()).add(call);
   }
 
   /** Notes that the commit of a call has come, or that the call has ended. */

@@ -221,15 +221,13 @@ export class Watches {
   /** Calls back with the state of a key and its events. */
   watch(key: string, handler: PositionHandler): Disposable {
     const watcher: Watcher = { handler, at: null };
-    const watch = this.#watches.get(key) ??
-      {
-        watchers: new Set(),
-        waiting: new Set(),
-        early: [],
-        isAsking: false,
-        isFailing: false,
-      };
-    this.#watches.set(key, watch);
+    const watch = this.#watches.getOrInsertComputed(key, () => ({
+      watchers: new Set(),
+      waiting: new Set(),
+      early: [],
+      isAsking: false,
+      isFailing: false,
+    }));
     watch.watchers.add(watcher);
     watch.waiting.add(watcher);
     this.#start(key, watch);
@@ -349,11 +347,11 @@ export class Watches {
       const sent = this.#sent.to(node);
       // The node has left while the key was loaded.
       if (sent === NOTHING) return false;
-      let audience = this.#audiences.get(key);
-      if (!audience) {
-        audience = { partition, nodes: new Map(), last: this.#lastEvent };
-        this.#audiences.set(key, audience);
-      }
+      const audience = this.#audiences.getOrInsertComputed(key, () => ({
+        partition,
+        nodes: new Map(),
+        last: this.#lastEvent,
+      }));
       const n = audience.nodes.get(node) ?? audience.last;
       audience.nodes.set(node, n);
       before = { ...sent, n };

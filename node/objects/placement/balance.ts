@@ -38,8 +38,10 @@ class Shares {
   }
 
   add({ family }: Feature, node: string, count: number): void {
-    const relatives = this.#families.get(family) ?? new Map<string, number>();
-    this.#families.set(family, relatives);
+    const relatives = this.#families.getOrInsertComputed(
+      family,
+      () => new Map(),
+    );
     for (const counts of [this.#all, relatives]) {
       counts.set(node, (counts.get(node) ?? 0) + count);
     }
@@ -79,7 +81,7 @@ export class Balance {
     const feature = placed && { ...placed, name, family: familyOf(name) };
     if (
       JSON.stringify(feature) ===
-        JSON.stringify(this.#features.get(name) ?? null)
+      JSON.stringify(this.#features.get(name) ?? null)
     ) return;
     if (feature) this.#features.set(name, feature);
     else this.#features.delete(name);

@@ -24,8 +24,7 @@ export async function inHandoffTurn(
   timeout: number,
   handOff: () => Promise<void>,
 ): Promise<void> {
-  const slots = turns.get(node) ?? new Slots(AT_ONCE);
-  turns.set(node, slots);
+  const slots = turns.getOrInsertComputed(node, () => new Slots(AT_ONCE));
   let started: Promise<void> | undefined;
   const start = (): Promise<void> => started ??= handOff();
   const turn = slots.run(() => settledWithin(clock, start(), MAX_TURN));

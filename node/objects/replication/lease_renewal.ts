@@ -14,9 +14,7 @@ export function renewLeases(
   const byHost = new Map<string, Quorum[]>();
   for (const quorum of quorums) {
     for (const host of quorum.startRenewal(now)) {
-      const due = byHost.get(host) ?? [];
-      due.push(quorum);
-      byHost.set(host, due);
+      byHost.getOrInsert(host, []).push(quorum);
     }
   }
   for (const [host, due] of byHost) {

@@ -43,8 +43,10 @@ export class MissingKeys {
   /** Adds keys that a host misses. With `isAll`, it may miss others, too. */
   add(host: string, keys: Iterable<string>, isAll = false): void {
     if (!this.#quorum.members.includes(host)) return;
-    const missing = this.#hosts.get(host) ?? { keys: new Set(), isAll };
-    this.#hosts.set(host, missing);
+    const missing = this.#hosts.getOrInsertComputed(host, () => ({
+      keys: new Set(),
+      isAll,
+    }));
     missing.isAll ||= isAll;
     for (const key of keys) {
       if (missing.keys.size < MAX_MISSING) missing.keys.add(key);
