@@ -96,9 +96,7 @@ async function devts(): Promise<System> {
 
 async function dbos(): Promise<System> {
   // @ts-ignore -- installed when it is first needed
-  const { DBOS } = await import("@dbos-inc/dbos-sdk");
-  // @ts-ignore -- installed when it is first needed
-  const { DrizzleDataSource } = await import("@dbos-inc/drizzle-datasource");
+  const { DBOS, DrizzleDataSource } = await import("dbos-transactions");
   await DrizzleDataSource.initializeDBOSSchema(config);
   const source = new DrizzleDataSource("sales", config);
   const flow = DBOS.registerWorkflow(async () => {
