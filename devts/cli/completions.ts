@@ -32,7 +32,7 @@ ${bashScript(commands)}`;
 function wordsOf(
   commands: readonly string[],
 ): ReadonlyMap<string, readonly string[]> {
-  const words = new Map<string, readonly string[]>();
+  const words = new Map<string, string[]>();
   for (const [first = "", second] of commands.map((name) => name.split(" "))) {
     const known = words.getOrInsert(first, []);
     if (second !== undefined) known.push(second);
