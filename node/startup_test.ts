@@ -254,10 +254,11 @@ Deno.test("a second node with memoryStorage() starts, and is refused at its firs
 Deno.test("start() refuses a node without the registers of its cluster", async () => {
   for (const parts of [{}, { storage: lastingStorage() }]) {
     const servers = new Servers();
-    const server = await servers.create("server", {}, {
-      storage: memoryStorage(),
-      registers: memoryRegisters(),
-    });
+    const server = await servers.create(
+      "server",
+      {},
+      { storage: memoryStorage(), registers: memoryRegisters() },
+    );
     await servers.clock.settle(server.start());
     const script = await servers.create("script", parts);
     await assertRejects(

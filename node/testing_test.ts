@@ -154,12 +154,15 @@ Deno.test("simulateStore() finds no fault in a map with storages, though all nod
 });
 
 Deno.test("simulateStore() finds that a crash loses writes in memory, and shrinks the script", async () => {
-  const report = await simulateStore<ReplicatedMap<string>>({ seeds: 1_000 }, {
-    ...shared,
-    start: ({ createNode }) => createNode().use("cart", map<string>()),
-    write: (cart, key, value) => cart.set(key, value),
-    delete: (cart, key) => cart.delete(key),
-  });
+  const report = await simulateStore<ReplicatedMap<string>>(
+    { seeds: 1_000 },
+    {
+      ...shared,
+      start: ({ createNode }) => createNode().use("cart", map<string>()),
+      write: (cart, key, value) => cart.set(key, value),
+      delete: (cart, key) => cart.delete(key),
+    },
+  );
   const { failure } = report;
   assert(failure !== null);
   assert(failure.shrunk.length <= 20, `${report}`);
@@ -170,28 +173,34 @@ Deno.test("simulateStore() finds that a crash loses writes in memory, and shrink
 Deno.test("simulateStore() repeats the run of a seed exactly", async () => {
   const histories: string[] = [];
   for (let i = 0; i < 2; i++) {
-    await simulateStore({ nodes: 3, seed: 7 }, {
-      ...shared,
-      check(history) {
-        checkHistory(history);
-        histories.push(JSON.stringify(history));
+    await simulateStore(
+      { nodes: 3, seed: 7 },
+      {
+        ...shared,
+        check(history) {
+          checkHistory(history);
+          histories.push(JSON.stringify(history));
+        },
       },
-    });
+    );
   }
   assertEquals(histories[0], histories[1]);
 });
 
 Deno.test("simulateStore() reports the error of a store that does not start", async () => {
-  const { failure } = await simulateStore({ nodes: 2, seeds: 1 }, {
-    ...shared,
-    start: () => Promise.reject(new Error("no way")),
-  });
+  const { failure } = await simulateStore(
+    { nodes: 2, seeds: 1 },
+    { ...shared, start: () => Promise.reject(new Error("no way")) },
+  );
   assertEquals(`${failure?.error}`, "Error: no way");
-  const without = await simulateStore({ nodes: 2, seeds: 1 }, {
-    start: () => new Map<string, string>(),
-    write: (store, key, value) => store.set(key, value),
-    read: (store, key) => store.get(key),
-  });
+  const without = await simulateStore(
+    { nodes: 2, seeds: 1 },
+    {
+      start: () => new Map<string, string>(),
+      write: (store, key, value) => store.set(key, value),
+      read: (store, key) => store.get(key),
+    },
+  );
   assert(
     `${without}`.includes("start() called neither createNode() nor use()"),
     `${without}`,
@@ -230,19 +239,22 @@ Deno.test("simulateStore() lets a write spread that takes effect after the last 
   const script = [{ at: 0, do: "write", node: "n0", key: "k0" }] as const;
   for (const spreads of [true, false]) {
     const copies = new Map<string, string>();
-    const report = await simulateStore({ nodes: 2, seed: 1, script }, {
-      start({ createNode, id, parts: { clock } }) {
-        createNode();
-        copies.delete(id);
-        return { id, clock };
+    const report = await simulateStore(
+      { nodes: 2, seed: 1, script },
+      {
+        start({ createNode, id, parts: { clock } }) {
+          createNode();
+          copies.delete(id);
+          return { id, clock };
+        },
+        async write({ id, clock }, _key, value) {
+          await new Promise<void>((resolve) => clock.after(500, resolve));
+          copies.set(id, value);
+          if (spreads) clock.after(500, () => copies.set("n1", value));
+        },
+        read: ({ id }, key) => key === "k0" ? copies.get(id) : undefined,
       },
-      async write({ id, clock }, _key, value) {
-        await new Promise<void>((resolve) => clock.after(500, resolve));
-        copies.set(id, value);
-        if (spreads) clock.after(500, () => copies.set("n1", value));
-      },
-      read: ({ id }, key) => key === "k0" ? copies.get(id) : undefined,
-    });
+    );
     assertEquals(report.failure === null, spreads, `${report}`);
   }
 });

@@ -22,11 +22,7 @@ function setUp(options: BalanceOptions = {}) {
   const network = new FakeNetwork();
   const transport = withPlugins(
     network.transport,
-    balance({ entry: ADDRESSES }, {
-      clock,
-      random: weyl(),
-      ...options,
-    }),
+    balance({ entry: ADDRESSES }, { clock, random: weyl(), ...options }),
   );
   return { clock, network, transport };
 }

@@ -223,10 +223,10 @@ testSeeds(
     const vector = fc.constantFrom(...vectors)
       .map(({ hex }) => Uint8Array.fromHex(hex));
     const changed = fc.tuple(
-      fc.oneof({ weight: 4, arbitrary: flatMap }, {
-        weight: 1,
-        arbitrary: vector,
-      }),
+      fc.oneof(
+        { weight: 4, arbitrary: flatMap },
+        { weight: 1, arbitrary: vector },
+      ),
       fc.array(fc.tuple(fc.nat(), byte), { maxLength: 3 }),
     ).map(([bytes, changes]) => {
       const copy = bytes.slice();

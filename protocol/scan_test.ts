@@ -153,9 +153,12 @@ Deno.test("scan() accepts custom limits", () => {
 
 Deno.test("scan() throws for limits out of their range", () => {
   for (
-    const limits of [{ depth: 0 }, { depth: 1025 }, { items: NaN }, {
-      entries: 1.5,
-    }]
+    const limits of [
+      { depth: 0 },
+      { depth: 1025 },
+      { items: NaN },
+      { entries: 1.5 },
+    ]
   ) {
     assertThrows(() => scanHex("01", limits), RangeError, "Cannot scan with");
   }

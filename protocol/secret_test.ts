@@ -72,10 +72,10 @@ Deno.test("a secret keeps its key in every form, and each byte of a long one cou
   assertNotEquals(await idOf(long), await idOf(long.with(63, 0)));
   // A rotation sends this text, and released nodes take only 32 bytes.
   const [key] = await new Keyring(long).secretKeys();
-  assertEquals([key?.text.length, await idOf(key?.text ?? "")], [
-    43,
-    await idOf(long),
-  ]);
+  assertEquals(
+    [key?.text.length, await idOf(key?.text ?? "")],
+    [43, await idOf(long)],
+  );
 });
 
 testSeeds(

@@ -424,10 +424,12 @@ function testPlaces(name: string, codec: BufferCodec, skip: Skip): void {
     const end = codec.encodeInto({ a: "text", b: [1, 2] }, target, 20);
     assertEquals(codec.decodeAt(target, 20, end), { a: "text", b: [1, 2] });
     for (
-      const [from, to] of [[20, 20], [20, end - 1], [20, end + 1], [
-        20,
-        21,
-      ]] as const
+      const [from, to] of [
+        [20, 20],
+        [20, end - 1],
+        [20, end + 1],
+        [20, 21],
+      ] as const
     ) {
       assertThrows(() => codec.decodeAt(target, from, to), SyntaxError);
     }

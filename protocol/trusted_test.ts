@@ -214,17 +214,17 @@ Deno.test("trusted() tries another secret at each attempt, and begins with the l
     const met = await meet({ protocol, options: { attempt } }, holding(old));
     return !(met.dialer instanceof Error);
   };
-  assertEquals([await knows(0), await knows(1), await knows(2)], [
-    false,
-    false,
-    true,
-  ]);
+  assertEquals(
+    [await knows(0), await knows(1), await knows(2)],
+    [false, false, true],
+  );
   assertEquals([await knows(0), await knows(1)], [true, false]);
   // The secret of the first message does not decide which one both ends prove.
   const both = new Keyring([next, old]);
-  const met = await meet({ protocol }, {
-    protocol: trusted({ keyring: both, now }),
-  });
+  const met = await meet(
+    { protocol },
+    { protocol: trusted({ keyring: both, now }) },
+  );
   assert(!(met.dialer instanceof Error) && "peer" in met.dialer);
   const [inUse] = await both.keys();
   assertEquals(met.dialer.proven?.keyId, inUse?.id);

@@ -70,10 +70,14 @@ Deno.test("pathRouter() explains that packets wait for a search", () => {
 
 Deno.test("mapRouter() explains costs, alternative routes, and why there is none", () => {
   const router = mapRouter({ links: 0 });
-  const network = networkOf(router, ["a", "b"], ["b", "c"], ["a", "d"], [
-    "d",
-    "e",
-  ], ["e", "c"]);
+  const network = networkOf(
+    router,
+    ["a", "b"],
+    ["b", "c"],
+    ["a", "d"],
+    ["d", "e"],
+    ["e", "c"],
+  );
   const { how, why, ways } = explain(network, "a", "c");
   assertEquals([how, why], ["route", "the shortest route"]);
   assertEquals(

@@ -389,10 +389,12 @@ class Heartbeat implements FilteringMembership, WithCounters {
   #applyReport(from: NodeId, peer: Peer): void {
     if (!this.#entries.has(from)) this.counters.stranger++;
     else if (this.#context.believes?.(from) === false) this.counters.stranger++;
-    else {this.#apply(dialable(peer, from, this.#context), {
+    else {
+      this.#apply(dialable(peer, from, this.#context), {
         by: "other",
         id: from,
-      });}
+      });
+    }
   }
 
   /** Applies a record after checking it. Returns true if that added a member. */

@@ -425,10 +425,10 @@ Deno.test("heartbeat() announces only nodes that it met first", () => {
   bench.sent.length = 0;
   bench.up("c");
   const announced = { message: newsOf([peer("c")]) };
-  assertEquals(bench.sent.slice(1), [{ to: "a", ...announced }, {
-    to: "b",
-    ...announced,
-  }]);
+  assertEquals(bench.sent.slice(1), [
+    { to: "a", ...announced },
+    { to: "b", ...announced },
+  ]);
   bench.news("a", peer("d"));
   bench.sent.length = 0;
   bench.up("d");

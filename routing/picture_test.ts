@@ -86,9 +86,10 @@ Deno.test("topologySvg() has a shape and a legend entry for each state", () => {
 
 Deno.test("topologySvg() highlights the route, also where it is unknown", () => {
   const nodes = [...ROW.nodes, node("dan", "alive", "cyd")];
-  const svg = topologySvg({ ...ROW, nodes }, {
-    route: ["ada", "bob", "cyd", "dan", "nobody"],
-  });
+  const svg = topologySvg(
+    { ...ROW, nodes },
+    { route: ["ada", "bob", "cyd", "dan", "nobody"] },
+  );
   // The legend has one more.
   assertEquals(count(svg, /class="route"/g), 3);
   assertEquals(count(svg, /class="arrow"/g), 2);

@@ -26,11 +26,14 @@ class ScriptedAcceptor implements Acceptor<string> {
 }
 
 function named(remote: string): Connection {
-  return frame({
-    read: () => Promise.resolve(null),
-    write: (bytes) => Promise.resolve(bytes.length),
-    close: () => {},
-  }, { remote });
+  return frame(
+    {
+      read: () => Promise.resolve(null),
+      write: (bytes) => Promise.resolve(bytes.length),
+      close: () => {},
+    },
+    { remote },
+  );
 }
 
 Deno.test("acceptFrom() continues after a failed accept and a refused connection", async () => {

@@ -46,11 +46,11 @@ class Server implements AsyncDisposable {
   private constructor(name: string) {
     const program = `
       const { ${name}: make } = await import("${
-      import.meta.resolve(`./${name}.ts`)
-    }");
+        import.meta.resolve(`./${name}.ts`)
+      }");
       const listener = await make(${
-      JSON.stringify(options)
-    }).listen("${name}://127.0.0.1:0");
+        JSON.stringify(options)
+      }).listen("${name}://127.0.0.1:0");
       console.log(listener.address);
       // Opens a file again and again, and records whether that works.
       const probe = setInterval(() => {

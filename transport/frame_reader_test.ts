@@ -273,9 +273,10 @@ testSeeds(
           const buffers = new Set<ArrayBufferLike>();
           for (const [index, { how }] of steps.entries()) {
             const expected = messages[index] ?? filled(0, 0);
-            const got = await (how === "receive"
-              ? connection.receive()
-              : connection.borrow());
+            const got =
+              await (how === "receive"
+                ? connection.receive()
+                : connection.borrow());
             assertSame(got, expected, `message ${index}, ${how}`);
             if (got === null) {
               return;

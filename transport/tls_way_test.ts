@@ -37,10 +37,10 @@ const besieged = tcp().secure(
 );
 
 for (
-  const [name, transport] of [["", secured], [
-    " after stalled handshakes",
-    besieged,
-  ]] as const
+  const [name, transport] of [
+    ["", secured],
+    [" after stalled handshakes", besieged],
+  ] as const
 ) {
   Deno.test(`an encrypted connection${name} fails at once if its data is damaged`, async () => {
     await using ends = await connectByWay(transport);

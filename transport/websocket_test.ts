@@ -350,8 +350,8 @@ Deno.test("websocket() dials a web server with TLS whose certificate the runtime
   await Deno.writeTextFile(believed, cert);
   const program = `
     const { websocket } = await import("${
-    import.meta.resolve("./websocket.ts")
-  }");
+      import.meta.resolve("./websocket.ts")
+    }");
     const connection = await websocket().connect("${address}");
     await connection.send(Uint8Array.of(1, 2, 3));
     console.log(String(await connection.receive()), connection.carrier);
@@ -369,9 +369,11 @@ Deno.test("websocket() dials a web server with TLS whose certificate the runtime
 
 Deno.test("webSocketListener().upgrade() refuses requests that are not from a node", async () => {
   await using listener = webSocketListener("ws://example.com");
-  const headers = [{}, { "sec-websocket-protocol": "chat" }, {
-    "sec-websocket-protocol": PROTOCOL,
-  }];
+  const headers = [
+    {},
+    { "sec-websocket-protocol": "chat" },
+    { "sec-websocket-protocol": PROTOCOL },
+  ];
   for (const header of headers) {
     const request = new Request("http://example.com", { headers: header });
     assertEquals(listener.upgrade(request).status, 400);

@@ -42,18 +42,22 @@ Deno.test("a row compares the figure that it names", () => {
 });
 
 Deno.test("the chart compares devts with the best alternative", () => {
-  const table = tableOf("CPU", { setup: "devts", cpu: 100 }, {
-    setup: "slow",
-    cpu: 400,
-  }, { setup: "fast", cpu: 80 });
+  const table = tableOf(
+    "CPU",
+    { setup: "devts", cpu: 100 },
+    { setup: "slow", cpu: 400 },
+    { setup: "fast", cpu: 80 },
+  );
   assertStringIncludes(chart([table]), ">1.25× behind fast<");
 });
 
 Deno.test("in the chart, a higher rate is ahead", () => {
-  const table = tableOf("rate", { setup: "devts", rates: [300] }, {
-    setup: "slow",
-    rates: [100],
-  }, { setup: "fast", rates: [200] });
+  const table = tableOf(
+    "rate",
+    { setup: "devts", rates: [300] },
+    { setup: "slow", rates: [100] },
+    { setup: "fast", rates: [200] },
+  );
   assertStringIncludes(chart([table]), ">1.50× ahead of fast<");
 });
 

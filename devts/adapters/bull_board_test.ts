@@ -294,10 +294,11 @@ Deno.test({
     await person.opens("/queue/mails?status=active", "newsletter");
     await person.looks("active");
     for (
-      const [action, paused] of [["Pause", true], ["Resume", false], [
-        "Pause",
-        true,
-      ]] as const
+      const [action, paused] of [
+        ["Pause", true],
+        ["Resume", false],
+        ["Pause", true],
+      ] as const
     ) {
       await person.choosesFromMenu(action);
       await person.submits();

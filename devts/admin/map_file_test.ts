@@ -6,10 +6,13 @@ Deno.test("readValue() restores what writeMap() has written", () => {
   const entries = {
     plain: { a: [1, "x", null, true] },
     date: new Date(5),
-    nested: new Map<unknown, unknown>([["a", new Set([1n, 2])], [3, {
-      bytes: Uint8Array.of(1, 255),
-      at: new Date(0),
-    }]]),
+    nested: new Map<unknown, unknown>([
+      ["a", new Set([1n, 2])],
+      [3, {
+        bytes: Uint8Array.of(1, 255),
+        at: new Date(0),
+      }],
+    ]),
     large: 2n ** 70n,
     numbers: [NaN, -Infinity, 2 ** 60, 1e30, 0.5],
   };

@@ -92,9 +92,10 @@ export async function backupWith<E extends object>(
       );
     const { features, warnings } = contents;
     const isFrozen = features.length > 0 && features.every((one) => one.freeze);
-    const result = await (options.freeze || isFrozen
-      ? whileFrozen(node, features, copyFrozen)
-      : writeSnapshot(node, client, contents, file, options));
+    const result =
+      await (options.freeze || isFrozen
+        ? whileFrozen(node, features, copyFrozen)
+        : writeSnapshot(node, client, contents, file, options));
     if (typeof result !== "string") {
       return withWarnings(result, warnings, logger);
     }

@@ -44,10 +44,11 @@ function refusal(
 }
 
 for (
-  const [from, to] of [[["solo"], THREE], [THREE, ["v", "w", "x", "y", "z"]], [
-    THREE,
-    ["solo"],
-  ]]
+  const [from, to] of [
+    [["solo"], THREE],
+    [THREE, ["v", "w", "x", "y", "z"]],
+    [THREE, ["solo"]],
+  ]
 ) {
   Deno.test(`rows, alarms and jobs move from ${from} to ${to}, and tokens and appended rows continue`, async () => {
     const file = new MemoryFile();
@@ -68,10 +69,10 @@ for (
     const summary = await source.backup(file, {
       onProgress: ({ part }) => parts.push(part),
     });
-    assertEquals(summary.features, [{ name: "books", keys: KEYS.length + 1 }, {
-      name: "mails/jobs",
-      keys: 1,
-    }]);
+    assertEquals(summary.features, [
+      { name: "books", keys: KEYS.length + 1 },
+      { name: "mails/jobs", keys: 1 },
+    ]);
     assertEquals([parts.toSorted((a, b) => a - b), parts.at(-1)], [parts, 1]);
 
     const target = new Cluster(to ?? [], { partitions: 5 });
@@ -87,9 +88,15 @@ for (
     const sent: string[] = [];
     target.server.mails.work((to) => void sent.push(to));
     await target.pass(130_000);
-    assertEquals([sent, await target.read(["later"])], [["ada", "bob"], [[
-      "alarm",
-    ]]]);
+    assertEquals(
+      [sent, await target.read(["later"])],
+      [
+        ["ada", "bob"],
+        [[
+          "alarm",
+        ]],
+      ],
+    );
   });
 }
 
@@ -302,10 +309,13 @@ Deno.test("an interrupted restore shows nothing, and can be repeated with the sa
   await backupOf(file, 1);
   await backupOf(other, 2, ["only"]);
   for (
-    const [next, expected] of [[file, [...all([1]), []]], [other, [
-      ...all([]),
-      [2],
-    ]]] as const
+    const [next, expected] of [
+      [file, [...all([1]), []]],
+      [other, [
+        ...all([]),
+        [2],
+      ]],
+    ] as const
   ) {
     const target = await Cluster.of(...THREE);
     const abort = new AbortController();

@@ -70,10 +70,10 @@ Deno.test("the marks of once and the values of a coordination move with the data
   for (const key of keys) await old.one.set(key, key.padEnd(2_000));
   await using _ = await old.one.lock("stays here");
   const { features } = await backup(old.node, site.file);
-  assertEquals(features, [{ name: "prices", keys: 1 }, {
-    name: "one",
-    keys: 32,
-  }]);
+  assertEquals(features, [
+    { name: "prices", keys: 1 },
+    { name: "one", keys: 32 },
+  ]);
 
   const next = await site.server(memoryStorage(), agreeing);
   await next.one.set("invoice", 1);
@@ -216,7 +216,7 @@ Deno.test("the jobs in the outbox of a long queue follow its own, unless their i
   );
   await eventually(async () =>
     (await database.sql("select from devts.rows where slot = 'dcold'")).length >
-      0
+    0
   );
   await backup(old.node, site.file);
 

@@ -48,13 +48,16 @@ const FORMAT_2 =
   "6465767473206261636b75700a0002010000004e97d9fd7d7b226964223a2231222c22636c7573746572223a2273686f70222c2263726561746564223a322c22636f646563223a226d73677061636b222c226665617475726573223a5b22726f6f6d73225d7dfa1ef1ec020000001df4f114f50000000000056c6f6262790000000000030000000100016e00000001045580d8f704000000355a1c3a54000000000005717565756500000006030000000000070000000000080000000100016100000001090001620000016301000000010a43babe1f030000000b1ad00abf7b2265706f6368223a357d903b212b";
 
 const anyName = fc.string({ unit: "binary", maxLength: 8 });
-const anyEntry = fc.record({
-  key: anyName.filter(Boolean),
-  alarm: fc.integer({ min: 0, max: 2 ** 48 - 1 }),
-  rows: fc.array(fc.tuple(anyName, fc.uint8Array({ maxLength: 20 })), {
-    maxLength: 4,
-  }).map((rows) => new Map(rows)),
-}, { noNullPrototype: true });
+const anyEntry = fc.record(
+  {
+    key: anyName.filter(Boolean),
+    alarm: fc.integer({ min: 0, max: 2 ** 48 - 1 }),
+    rows: fc.array(fc.tuple(anyName, fc.uint8Array({ maxLength: 20 })), {
+      maxLength: 4,
+    }).map((rows) => new Map(rows)),
+  },
+  { noNullPrototype: true },
+);
 const anyPiece = fc.tuple(
   anyEntry,
   fc.record({

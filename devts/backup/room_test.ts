@@ -68,8 +68,8 @@ Deno.test("a move to several replicas counts cancelled jobs as a restore does", 
   const rules = coldRules(codec, rulesOf({}));
   const why = (cancelled: number): string | null =>
     whyTooLarge(rules, cancelled, () => codec.encode({ bytes: { cancelled } }));
-  assertEquals([why(64 * MIB), why(65 * MIB)], [
-    null,
-    "takes 260 MiB, and several replicas hold 256 MiB",
-  ]);
+  assertEquals(
+    [why(64 * MIB), why(65 * MIB)],
+    [null, "takes 260 MiB, and several replicas hold 256 MiB"],
+  );
 });

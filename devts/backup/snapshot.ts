@@ -116,11 +116,12 @@ export class ClusterSnapshot implements AsyncDisposable {
       const names = missing().map(({ name }) => name);
       if (names.length === 0) break;
       this.#asked.add(server);
-      const reply: unknown = await scope.request(server, "snapshot", {
-        id: this.#id,
-        names,
-        token,
-      }, { timeout: TIMEOUT, ...signal && { signal } }).catch((error) => {
+      const reply: unknown = await scope.request(
+        server,
+        "snapshot",
+        { id: this.#id, names, token },
+        { timeout: TIMEOUT, ...signal && { signal } },
+      ).catch((error) => {
         failure = `the server "${server}" cannot take one: ${reasonOf(error)}`;
       });
       if (!isSnapshotReply(reply)) continue;

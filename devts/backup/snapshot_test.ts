@@ -247,10 +247,10 @@ Deno.test("a snapshot lasts while it is renewed, and then ends by itself", async
     await cluster.pass(time);
     return await cluster.settle(scope.request("solo", "renew", "one"));
   };
-  assertEquals([await renewAfter(50_000), await renewAfter(50_000)], [
-    null,
-    null,
-  ]);
+  assertEquals(
+    [await renewAfter(50_000), await renewAfter(50_000)],
+    [null, null],
+  );
   assertMatch(String(await renewAfter(61_000)), /no renewal/);
 });
 
@@ -344,7 +344,7 @@ Deno.test({
     await add(0, 699);
     await eventually(async () =>
       (await sql(url, "select from box.rows where slot = 'doutbox'")).length >=
-        2
+      2
     );
     assertEquals(
       await site.backUp(source.node, () => add(700, 800)),

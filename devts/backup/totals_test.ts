@@ -139,11 +139,14 @@ Deno.test({ name: "on PostgreSQL", ignore: !POSTGRES_BIN }, async (t) => {
     await restore(FORCED);
     await sql(app.url, publish);
     await app.work(3);
-    assertEquals([await app.sold(), new Set(app.handled).size], [[
-      "a",
-      "b",
-      "b",
-    ], 3]);
+    assertEquals(
+      [await app.sold(), new Set(app.handled).size],
+      [[
+        "a",
+        "b",
+        "b",
+      ], 3],
+    );
   });
 
   await t.step(

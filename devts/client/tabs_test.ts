@@ -78,10 +78,13 @@ Deno.test("tabs of one user share a connection, and miss nothing when its tab cl
     tabs.every(({ heard }) => heard.events.length >= lines.length)
   );
   for (const { heard } of tabs) {
-    assertEquals([heard.states, heard.events, heard.statuses], [[[]], lines, [
-      "connecting",
-      "open",
-    ]]);
+    assertEquals(
+      [heard.states, heard.events, heard.statuses],
+      [[[]], lines, [
+        "connecting",
+        "open",
+      ]],
+    );
   }
 });
 
@@ -102,11 +105,10 @@ Deno.test("a tab gets nothing by the credentials of another", async () => {
   await until(() =>
     first.heard.events.length > 0 && third.heard.events.length > 0
   );
-  assertEquals([second.heard.events, third.heard.events, third.heard.states], [
-    [],
-    ["still"],
-    [[]],
-  ]);
+  assertEquals(
+    [second.heard.events, third.heard.events, third.heard.states],
+    [[], ["still"], [[]]],
+  );
 });
 
 Deno.test("a guest that cannot renew its lease takes no further event", async () => {

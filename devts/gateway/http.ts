@@ -219,16 +219,19 @@ export function responseOf({ status, headers: all, body }: Answer): Response {
 
 function streamOf(feed: Feed): ReadableStream<Uint8Array> {
   let isCancelled = false;
-  return new ReadableStream({
-    async pull(controller): Promise<void> {
-      const text = await feed.read();
-      if (isCancelled) return;
-      if (text === null) controller.close();
-      else controller.enqueue(encoder.encode(text));
+  return new ReadableStream(
+    {
+      async pull(controller): Promise<void> {
+        const text = await feed.read();
+        if (isCancelled) return;
+        if (text === null) controller.close();
+        else controller.enqueue(encoder.encode(text));
+      },
+      cancel(): void {
+        isCancelled = true;
+        feed.cancel();
+      },
     },
-    cancel(): void {
-      isCancelled = true;
-      feed.cancel();
-    },
-  }, { highWaterMark: 0 });
+    { highWaterMark: 0 },
+  );
 }

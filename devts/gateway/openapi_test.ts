@@ -135,18 +135,21 @@ Deno.test("openapi.json allows exactly the bodies that the gateway takes, and de
   await check("/watch", 200, [["rooms", "a"]]);
   await check("/watch", 400, [["rooms"]]);
   for (
-    const wrong of [{}, { data: 1 }, { data: "", attempts: 2 }, {
-      data: "",
-      id: "",
-    }, { data: "", delay: -1 }]
+    const wrong of [
+      {},
+      { data: 1 },
+      { data: "", attempts: 2 },
+      { data: "", id: "" },
+      { data: "", delay: -1 },
+    ]
   ) {
     await check("/jobs/mails", 400, wrong);
   }
   for (
-    const [job, wait] of [[{ data: "" }, 30], [
-      { data: "", delay: 1e6 },
-      0,
-    ]] as const
+    const [job, wait] of [
+      [{ data: "" }, 30],
+      [{ data: "", delay: 1e6 }, 0],
+    ] as const
   ) {
     const { id } = propertiesOf(await check("/jobs/mails", 200, job));
     await check("/jobs/mails/{id}", 200, undefined, `${id}?wait=${wait}`);

@@ -161,15 +161,16 @@ Deno.test("a topic takes only what its rule and its schemas allow, and a retry o
   const once = { "idempotency-key": "1" };
   assertEquals(await positionOf({ data, key: "ada" }, once), 0);
   assertEquals(await positionOf({ data, key: "ada" }, once), 0);
-  assertEquals([
-    await positionOf({ data, id: "a" }),
-    await positionOf({ data, id: "a" }),
-  ], [1, 1]);
+  assertEquals(
+    [await positionOf({ data, id: "a" }), await positionOf({ data, id: "a" })],
+    [1, 1],
+  );
   // The ids of users are apart.
   assertEquals(
-    await positionOf({ data: { ...data, user: "bob" }, id: "a" }, {
-      authorization: "bob",
-    }),
+    await positionOf(
+      { data: { ...data, user: "bob" }, id: "a" },
+      { authorization: "bob" },
+    ),
     2,
   );
   for (

@@ -86,10 +86,13 @@ Deno.test({
         server.logger.of("info").join(),
         /has restarted, and has all commits/,
       );
-      assertEquals([
-        await server.metric("instance_changes_total"),
-        await server.metric("losses_total"),
-      ], [1, 0]);
+      assertEquals(
+        [
+          await server.metric("instance_changes_total"),
+          await server.metric("losses_total"),
+        ],
+        [1, 0],
+      );
     });
 
     await test.step("a failover that loses commits ends locks, reloads objects, and keeps later jobs", async () => {

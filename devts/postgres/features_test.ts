@@ -254,14 +254,17 @@ Deno.test("postgres()", async (test) => {
       `table ${schema}.jobs except select found.* from unnest(array['done', 'runs']) wanted, ${schema}.find_job('shop', 'mails', wanted) found`,
     );
     released.resolve("");
-    assertEquals([...found, await find("other", "runs"), rest.length], [
-      [{ state: "done", result: "sent" }],
-      [{ state: "running", result: null }],
-      [{ state: "waiting", result: null }],
-      [],
-      [{ state: "outbox", result: null }],
-      2,
-    ]);
+    assertEquals(
+      [...found, await find("other", "runs"), rest.length],
+      [
+        [{ state: "done", result: "sent" }],
+        [{ state: "running", result: null }],
+        [{ state: "waiting", result: null }],
+        [],
+        [{ state: "outbox", result: null }],
+        2,
+      ],
+    );
   });
 
   await test.step("the view of objects shows rows as JSON", async () => {
@@ -316,10 +319,10 @@ Deno.test("postgres()", async (test) => {
       const old = await start();
       assertEquals(await old.lobby.say("hello"), 1);
       const fresh = await start();
-      assertEquals([fresh.node.addresses, await fresh.lobby.say("again")], [
-        [],
-        2,
-      ]);
+      assertEquals(
+        [fresh.node.addresses, await fresh.lobby.say("again")],
+        [[], 2],
+      );
       await old.node.drain();
       assertEquals(await fresh.lobby.lines(), ["hello", "again"]);
     },

@@ -20,8 +20,8 @@ if to_regclass('group_jobs') is null then
 -- The rows of "jobs" that have a group. No such job is packed.
 create view group_jobs as${withGroup(STORED, "job->>'group'")}
   union all${
-  withGroup(IN_OUTBOX, "options->>'group'")
-} where options->>'group' <> '';
+    withGroup(IN_OUTBOX, "options->>'group'")
+  } where options->>'group' <> '';
 
 -- Default privileges must not show jobs to a role that cannot read "jobs".
 declare _reader name;

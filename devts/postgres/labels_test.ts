@@ -216,9 +216,13 @@ async function suite(
   });
   await test.step("malformed searches are refused", async () => {
     for (
-      const where of [{}, { seller: 1, state: undefined }, { seller: NaN }, {
-        "a=": 1,
-      }, { text: "x".repeat(257) }]
+      const where of [
+        {},
+        { seller: 1, state: undefined },
+        { seller: NaN },
+        { "a=": 1 },
+        { text: "x".repeat(257) },
+      ]
     ) {
       await assertRejects(
         () => orders.find(where as Where),

@@ -269,10 +269,13 @@ Deno.test({
         () => Promise.reject(new Error("no token")),
         () => "hush",
       ];
-      const dialer = new Dialer({
-        ...parseUrl(plain.urlOf("postgres", "nobody", "expired")),
-        password: () => tokens.shift()?.() ?? "",
-      }, { PGCONNECT_TIMEOUT: "120" });
+      const dialer = new Dialer(
+        {
+          ...parseUrl(plain.urlOf("postgres", "nobody", "expired")),
+          password: () => tokens.shift()?.() ?? "",
+        },
+        { PGCONNECT_TIMEOUT: "120" },
+      );
       const next = async (): Promise<void> =>
         await (await dialer.dial(new AbortController().signal)).end();
       assertEquals(failureOf(await assertRejects(next)), {

@@ -60,8 +60,9 @@ Deno.test("the interfaces are read every 5 s, and a failed read keeps the addres
   }
   assertEquals(machine.reads, 4);
   machine.after({ eth0: ["10.0.0.1"] });
-  assertEquals([machine.after(null), machine.after(null)], [["10.0.0.1"], [
-    "10.0.0.1",
-  ]]);
+  assertEquals(
+    [machine.after(null), machine.after(null)],
+    [["10.0.0.1"], ["10.0.0.1"]],
+  );
   assertEquals(machine.logger.of("warn").length, 1);
 });

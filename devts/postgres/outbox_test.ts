@@ -253,12 +253,15 @@ Deno.test({
           JobError,
           "wait in the outbox",
         );
-        assertEquals([
-          await mails.removeAll("delayed", { group: "b" }),
-          await mails.removeAll("waiting", { group: "b", olderThan: 60_000 }),
-          await mails.removeAll("waiting", { group: "a" }),
-          await mails.removeAll("waiting", { group: "b" }),
-        ], [0, 0, 1, 1]);
+        assertEquals(
+          [
+            await mails.removeAll("delayed", { group: "b" }),
+            await mails.removeAll("waiting", { group: "b", olderThan: 60_000 }),
+            await mails.removeAll("waiting", { group: "a" }),
+            await mails.removeAll("waiting", { group: "b" }),
+          ],
+          [0, 0, 1, 1],
+        );
       },
     );
 
@@ -273,19 +276,18 @@ Deno.test({
           })
         );
         const { state, data } = await mails.get("f") ?? {};
-        assertEquals([state, data, await mails.get("x")], [
-          "waiting",
-          "f",
-          null,
-        ]);
-        assertEquals([
-          (await mails.counts()).waiting,
-          (await mails.stats()).ready,
-        ], [6, 6]);
-        assertEquals([await mails.cancel("d"), await mails.remove("e")], [
-          true,
-          true,
-        ]);
+        assertEquals(
+          [state, data, await mails.get("x")],
+          ["waiting", "f", null],
+        );
+        assertEquals(
+          [(await mails.counts()).waiting, (await mails.stats()).ready],
+          [6, 6],
+        );
+        assertEquals(
+          [await mails.cancel("d"), await mails.remove("e")],
+          [true, true],
+        );
         assertEquals(
           [(await mails.get("d"))?.cancelled, await mails.get("e")],
           [true, null],

@@ -50,10 +50,10 @@ Deno.test("SQL reads packs", async (t) => {
   });
   const queue = node.use(
     "mails",
-    jobsWith<number, string>({ concurrency: 1 }, {
-      ...SIZES,
-      pack: { least: 1, most: 4 },
-    }),
+    jobsWith<number, string>(
+      { concurrency: 1 },
+      { ...SIZES, pack: { least: 1, most: 4 } },
+    ),
   );
   await node.start({ listen: "tcp://127.0.0.1:0" });
 

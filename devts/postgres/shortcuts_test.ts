@@ -197,10 +197,10 @@ Deno.test("a shortcut", async (test) => {
     await using server = await serverIn(database);
     const replica = await server.feature("a");
     await database.sql(`drop function ${server.schema}.shortcut`);
-    assertEquals([await update(replica, 2), await update(replica, 3)], [
-      OK,
-      OK,
-    ]);
+    assertEquals(
+      [await update(replica, 2), await update(replica, 3)],
+      [OK, OK],
+    );
     assertEquals(server.sent, ["shortcut write", "call write", "call write"]);
     assertEquals(replica.storageErrors, 0);
   });

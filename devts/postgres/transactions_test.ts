@@ -149,10 +149,10 @@ Deno.test({
         assertEquals([await stored(), warnings()], [[data, 1, 2], []]);
         if (!pool) return;
         await add(pool);
-        assertEquals([await stored(), warnings().length], [
-          [data, 1, 2, 1, 2],
-          1,
-        ]);
+        assertEquals(
+          [await stored(), warnings().length],
+          [[data, 1, 2, 1, 2], 1],
+        );
       });
     }
 

@@ -117,10 +117,10 @@ testSeeds(
         const target = parseUrl(
           `postgres://app:${typed}@db.example:6543/shop?sslmode=require`,
         );
-        assertEquals([target.password, titleOf(target)], [
-          password,
-          "PostgreSQL at db.example:6543/shop",
-        ]);
+        assertEquals(
+          [target.password, titleOf(target)],
+          [password, "PostgreSQL at db.example:6543/shop"],
+        );
       }),
       { seed, numRuns: 3_000 },
     );
@@ -139,11 +139,10 @@ testSeeds(
         const { host, sslMode, parameters } = parseUrl(
           `postgres://${start}db.example:6543${path}?sslkey=${value}&sslmode=require`,
         );
-        assertEquals([host, sslMode, parameters.get("sslkey")], [
-          "db.example",
-          "require",
-          value,
-        ]);
+        assertEquals(
+          [host, sslMode, parameters.get("sslkey")],
+          ["db.example", "require", value],
+        );
       }),
       { seed, numRuns: 3_000 },
     );

@@ -86,10 +86,10 @@ test("evicts the least recently used keys", {
     assertEquals(await isAllowed("persistent"), false);
   }
   assertEquals(limit.counters.evicted, 21);
-  assertEquals([await isAllowed("address 29"), await isAllowed("address 0")], [
-    false,
-    true,
-  ]);
+  assertEquals(
+    [await isAllowed("address 29"), await isAllowed("address 0")],
+    [false, true],
+  );
 });
 
 test(

@@ -138,10 +138,11 @@ export async function failedLabelsIn(
   labels: LabelClient,
   feature: LabelledFeature,
 ): Promise<SearchGap[]> {
-  const count = await labels.count(feature, { $error: true }, {
-    max: 1,
-    partial: true,
-  });
+  const count = await labels.count(
+    feature,
+    { $error: true },
+    { max: 1, partial: true },
+  );
   const reason =
     `its function \`labels\` has failed for some keys, which a search for '${FAILED}' lists`;
   return count > 0 ? [{ feature: feature.name, reason }] : [];

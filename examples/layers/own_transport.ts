@@ -137,11 +137,14 @@ class StcpListener implements Listener {
 
 /** `frame` turns a byte stream into messages, with limits and back-pressure. */
 function open(conn: Deno.TlsConn, remote: Address): Connection {
-  return frame({
-    read: (buffer) => conn.read(buffer),
-    write: (bytes) => conn.write(bytes),
-    close: (reason) => reason === undefined ? finish(conn) : conn.close(),
-  }, { remote });
+  return frame(
+    {
+      read: (buffer) => conn.read(buffer),
+      write: (bytes) => conn.write(bytes),
+      close: (reason) => reason === undefined ? finish(conn) : conn.close(),
+    },
+    { remote },
+  );
 }
 
 /**

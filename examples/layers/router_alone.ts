@@ -189,7 +189,9 @@ if ("WorkerGlobalScope" in globalThis) {
 } else if (import.meta.main) {
   const { help } = parseArgs(Deno.args, { boolean: ["help"] });
   if (!help) await main();
-  else {console.log(
+  else {
+    console.log(
       "Usage: deno run --allow-read=. examples/layers/router_alone.ts",
-    );}
+    );
+  }
 }

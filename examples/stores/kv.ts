@@ -155,31 +155,34 @@ class Watchers {
     }
     const signal = this.#signal;
     let end = (): void => {};
-    const body = new ReadableStream<Uint8Array>({
-      start: (controller) => {
-        const send = (text: string): void => {
-          controller.enqueue(this.#encoder.encode(`${text}\n\n`));
-        };
-        const close = (): void => {
-          end();
-          controller.close();
-        };
-        const watch = this.#kv.watch(({ key, value = null }) => {
-          // Disconnects a slow client, which can list the entries again.
-          if ((controller.desiredSize ?? 0) <= 0) close();
-          else send(`data: ${JSON.stringify({ key, value })}`);
-        });
-        signal.addEventListener("abort", close);
-        this.#count++;
-        end = () => {
-          this.#count--;
-          signal.removeEventListener("abort", close);
-          watch[Symbol.dispose]();
-        };
-        send(": watching");
+    const body = new ReadableStream<Uint8Array>(
+      {
+        start: (controller) => {
+          const send = (text: string): void => {
+            controller.enqueue(this.#encoder.encode(`${text}\n\n`));
+          };
+          const close = (): void => {
+            end();
+            controller.close();
+          };
+          const watch = this.#kv.watch(({ key, value = null }) => {
+            // Disconnects a slow client, which can list the entries again.
+            if ((controller.desiredSize ?? 0) <= 0) close();
+            else send(`data: ${JSON.stringify({ key, value })}`);
+          });
+          signal.addEventListener("abort", close);
+          this.#count++;
+          end = () => {
+            this.#count--;
+            signal.removeEventListener("abort", close);
+            watch[Symbol.dispose]();
+          };
+          send(": watching");
+        },
+        cancel: () => end(),
       },
-      cancel: () => end(),
-    }, { highWaterMark: MAX_WAITING });
+      { highWaterMark: MAX_WAITING },
+    );
     return new Response(body, {
       headers: {
         "content-type": "text/event-stream",

@@ -33,8 +33,8 @@ export async function startNginx(
     http {
       access_log off; ${paths.join(" ")}
       upstream app { ${
-      hosts.map((host) => `server ${host} fail_timeout=1s;`).join(" ")
-    } }
+        hosts.map((host) => `server ${host} fail_timeout=1s;`).join(" ")
+      } }
       server { listen 127.0.0.1:${port}; location / { ${settings} proxy_pass http://app${path}; } }
     }`,
   );

@@ -5,8 +5,9 @@ import { Servers } from "./_servers.ts";
 
 const NAMES = ["ada", "bob"];
 /** The numbers that a page shows for a name, as an expression. */
-const numbersOf = (name: string): string =>
-  `[...list.children].map((li) => li.textContent.split(": "))
+const numbersOf = (
+  name: string,
+): string => `[...list.children].map((li) => li.textContent.split(": "))
     .filter(([name]) => name === "${name}").map(([, n]) => +n)`;
 
 /** Logs in, and says 0, 1, 2, …, each once the one before is acknowledged, until `isOver` is set. */

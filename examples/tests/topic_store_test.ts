@@ -11,16 +11,19 @@ testSeeds(
   "the store on a topic is linearizable through compaction, partitions, crashes and wrong clocks",
   2,
   async (seed) => {
-    const report = await simulateStore<KeyValues>({ nodes: 3, seed }, {
-      start: ({ createNode, storage, ids: voters }) => {
-        const options = { compact: true, storage, voters, maxAge: 1_000 };
-        const values = define.topic<string>("values", options);
-        return keyValues(mount(createNode(), { values }).values);
+    const report = await simulateStore<KeyValues>(
+      { nodes: 3, seed },
+      {
+        start: ({ createNode, storage, ids: voters }) => {
+          const options = { compact: true, storage, voters, maxAge: 1_000 };
+          const values = define.topic<string>("values", options);
+          return keyValues(mount(createNode(), { values }).values);
+        },
+        write: (store, key, value) => store.update(key, () => value),
+        read: (store, key) => store.get(key),
+        check: linearizable,
       },
-      write: (store, key, value) => store.update(key, () => value),
-      read: (store, key) => store.get(key),
-      check: linearizable,
-    });
+    );
     assert(report.failure === null, `${report}`);
     // With some seeds, faults keep the voters from their first meeting until all calls have timed out.
     if (ARE_USUAL_SEEDS) assert(report.acknowledged > 0, `${report}`);

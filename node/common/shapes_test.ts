@@ -25,13 +25,21 @@ const isOrder = shape<typeof ORDER & { note?: string }>({
 
 Deno.test("a shape accepts further fields, and refuses each malformed one", () => {
   assert(isOrder({ ...ORDER, later: 1 }));
-  const lines = [[["tea"]], [["tea", 2, 3]], [["tea", -1]], [["tea", 0.5]], [[
-    "a",
-    1,
-  ], ["b", 1]], "x"];
-  const changes = [{ id: "abc" }, { kind: "gift" }, { isPaid: undefined }, {
-    note: null,
-  }, ...lines.map((lines) => ({ lines }))];
+  const lines = [
+    [["tea"]],
+    [["tea", 2, 3]],
+    [["tea", -1]],
+    [["tea", 0.5]],
+    [["a", 1], ["b", 1]],
+    "x",
+  ];
+  const changes = [
+    { id: "abc" },
+    { kind: "gift" },
+    { isPaid: undefined },
+    { note: null },
+    ...lines.map((lines) => ({ lines })),
+  ];
   assertEquals(changes.filter((one) => isOrder({ ...ORDER, ...one })), []);
 });
 

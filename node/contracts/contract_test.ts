@@ -210,9 +210,12 @@ const NEW = {
 };
 
 for (
-  const [kind, parts] of [["linked", {}], ["relayed", {
-    router: hopRouter(),
-  }]] as const
+  const [kind, parts] of [
+    ["linked", {}],
+    ["relayed", {
+      router: hopRouter(),
+    }],
+  ] as const
 ) {
   Deno.test(`nodes with two versions report incompatible events, and exchange the others: ${kind}`, async () => {
     await using world = virtualWorld();

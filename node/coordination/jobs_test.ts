@@ -205,10 +205,10 @@ Deno.test("a node whose clock is ahead does not end a job for the others", async
   const records = new Values(registers, msgpackr(), "j/", newCounts());
   await records.set("report", NOW + 400 * DAY);
   for (const due of [NOW + 1_000, NOW + 2_000]) {
-    assertEquals([await report(ada, due), await report(bob, due)], [
-      true,
-      false,
-    ]);
+    assertEquals(
+      [await report(ada, due), await report(bob, due)],
+      [true, false],
+    );
   }
   assertEquals(runs, 3);
 });

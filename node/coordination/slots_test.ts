@@ -139,13 +139,16 @@ Deno.test("slots get another leader if the present one has lost changes", async 
   const store = slots.connect();
   let hasLost = false;
   const logger = { debug() {}, info() {}, warn() {}, error() {} };
-  const registers = new SlotRegisters({
-    ...store,
-    read: (slot) => hasLost ? Promise.resolve(EMPTY) : store.read(slot),
-    replace: (...change) =>
-      hasLost ? Promise.resolve(null) : store.replace(...change),
-    replaceLeader: () => Promise.resolve(void (hasLost = false)),
-  }, { id: "a", clock, wallClock: Date.now, random: () => 0.5, logger });
+  const registers = new SlotRegisters(
+    {
+      ...store,
+      read: (slot) => hasLost ? Promise.resolve(EMPTY) : store.read(slot),
+      replace: (...change) =>
+        hasLost ? Promise.resolve(null) : store.replace(...change),
+      replaceLeader: () => Promise.resolve(void (hasLost = false)),
+    },
+    { id: "a", clock, wallClock: Date.now, random: () => 0.5, logger },
+  );
   const { version } = await passFor(clock, registers.read("a"));
   await passFor(clock, registers.change("a", version, Uint8Array.of(1)));
   hasLost = true;

@@ -736,13 +736,13 @@ const step: fc.Arbitrary<Step> = fc.oneof(
         { weight: 1, arbitrary: fc.constant("self" as const) },
         {
           weight: 8,
-          arbitrary: fc.constantFrom([0, 1], [1, 2, 3], [0, 1, 2, 3, 4], [
-            1,
-            3,
-            4,
-            5,
-            6,
-          ], [2, 6]),
+          arbitrary: fc.constantFrom(
+            [0, 1],
+            [1, 2, 3],
+            [0, 1, 2, 3, 4],
+            [1, 3, 4, 5, 6],
+            [2, 6],
+          ),
         },
       ),
       type: fc.constantFrom("event", "event", "request", "failure", "empty"),
@@ -983,11 +983,14 @@ for (const flushes of [false, true]) {
     out.batcher.flush();
     for (const target of [a, b, c]) out.add("end", target);
     out.batcher.flush();
-    assertEquals([...got.values()], [
-      ["a", "late", "late", "end"],
-      ["b", "late", "end"],
-      ["c", "late", "late", "end"],
-    ]);
+    assertEquals(
+      [...got.values()],
+      [
+        ["a", "late", "late", "end"],
+        ["b", "late", "end"],
+        ["c", "late", "late", "end"],
+      ],
+    );
   });
 }
 

@@ -627,9 +627,10 @@ export class Link {
     try {
       while (!this.#ended) {
         const lent = inPlace !== null && this.#borrows;
-        const message = await (lent
-          ? inPlace.borrow(this.#receiving)
-          : this.connection.receive(this.#receiving));
+        const message =
+          await (lent
+            ? inPlace.borrow(this.#receiving)
+            : this.connection.receive(this.#receiving));
         if (message === null) {
           // The link ends after its queued frames.
           if (this.#closeReason !== null) {

@@ -322,10 +322,10 @@ Deno.test("Link ends after ten seconds without progress", async () => {
   await pass(clock, 9_999);
   assertEquals(calls, [["slow", true]]);
   await pass(clock, 1);
-  assertEquals(calls, [["slow", true], [
-    "ended",
-    "it has been stalled for 10 s",
-  ]]);
+  assertEquals(calls, [
+    ["slow", true],
+    ["ended", "it has been stalled for 10 s"],
+  ]);
   assertEquals(connection.closes.length, 1);
   assert(connection.closes[0] instanceof Error);
   assert(await isSettled(link.done));
@@ -356,10 +356,10 @@ Deno.test("Link does not count a pause of this node as a standstill", async () =
   await pass(clock, 8_999);
   assertEquals(calls, [["slow", true]]);
   await pass(clock, 1);
-  assertEquals(calls, [["slow", true], [
-    "ended",
-    "it has been stalled for 10 s",
-  ]]);
+  assertEquals(calls, [
+    ["slow", true],
+    ["ended", "it has been stalled for 10 s"],
+  ]);
   assertEquals(clock.pending, 0);
 });
 
@@ -942,10 +942,10 @@ Deno.test('Link with the policy "close" ends after a second without progress', a
   connection.held = true;
   for (let i = 0; i < 3; i++) link.send(data(i), "data", 1);
   await pass(clock, 1_250);
-  assertEquals(calls, [["slow", true], [
-    "ended",
-    "it has been stalled for 1 s",
-  ]]);
+  assertEquals(calls, [
+    ["slow", true],
+    ["ended", "it has been stalled for 1 s"],
+  ]);
 });
 
 Deno.test('Link with the policy "close" ends above its outbox', () => {

@@ -39,8 +39,9 @@ export interface Frame {
 export function framed(frame: Frame, elements: readonly string[]): string {
   const { width, height, rules } = frame;
   const title = escaped(frame.title);
-  const coloured = (colours: Palette): string =>
-    `.run .paper { fill: ${colours.paper}; stroke: ${colours.line}; }
+  const coloured = (
+    colours: Palette,
+  ): string => `.run .paper { fill: ${colours.paper}; stroke: ${colours.line}; }
 .run text { fill: ${colours.ink}; }
 .run .note { fill: ${colours.soft}; }
 ${rules(colours)}`;

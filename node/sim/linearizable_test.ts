@@ -109,14 +109,13 @@ Deno.test("findContradiction() agrees with trying all orders", () => {
       left.every(({ returned }) => returned === null) ||
       left.some((call) => {
         const after = model.apply(state, call);
-        return after !== null && left.every(({ returned }) =>
-          returned === null || returned >= call.invoked
-        ) && search(
-          left.filter((other) =>
-            other !== call
-          ),
-          after,
-        );
+        return after !== null &&
+          left.every(({ returned }) =>
+            returned === null || returned >= call.invoked
+          ) && search(
+            left.filter((other) => other !== call),
+            after,
+          );
       });
     const isRight = search(calls, 0);
     if (!isRight) wrong++;

@@ -47,10 +47,10 @@ Deno.test("counters() count all additions, also during a partition, and find the
   world.mend("c");
   await pass(clock, 10_000);
   for (const carts of all) {
-    assertEquals([...carts.entries({ prefix: "ann/" })], [
-      ["ann/apples", 60],
-      ["ann/pears", -30],
-    ]);
+    assertEquals(
+      [...carts.entries({ prefix: "ann/" })],
+      [["ann/apples", 60], ["ann/pears", -30]],
+    );
     assertEquals(carts.get("eve"), 0);
     assertEquals(carts.hash(), all[0]?.hash());
   }

@@ -175,9 +175,10 @@ Deno.test("the scan reports a damaged row of a table that nobody opens", async (
   using file = await files();
   flipEach(file.path, /KEY I/g);
   const { promise, resolve } = Promise.withResolvers<string>();
-  const table = await sqlite(file.path).open({ ...SEATS, name: "other" }, {
-    warn: resolve,
-  });
+  const table = await sqlite(file.path).open(
+    { ...SEATS, name: "other" },
+    { warn: resolve },
+  );
   assertMatch(await promise, /^the file \S+a\.db is damaged: .* move the file/);
   await table.close();
 });

@@ -15,14 +15,17 @@ interface Sink {
 
 /** Returns a web stream of the received messages. */
 export function readableOf(source: Source): ReadableStream<unknown> {
-  return new ReadableStream<unknown>({
-    pull: async (controller) => {
-      const message = await source.receive();
-      if (message === undefined) controller.close();
-      else controller.enqueue(message);
+  return new ReadableStream<unknown>(
+    {
+      pull: async (controller) => {
+        const message = await source.receive();
+        if (message === undefined) controller.close();
+        else controller.enqueue(message);
+      },
+      cancel: (reason) => source.abort(reason),
     },
-    cancel: (reason) => source.abort(reason),
-  }, { highWaterMark: 0 });
+    { highWaterMark: 0 },
+  );
 }
 
 /** Returns a web stream that sends messages. */

@@ -51,10 +51,10 @@ export function writeRefusal(refused: Refusal): Uint8Array {
   writer.u8(PAYLOAD_GUEST);
   writer.u8(REFUSAL);
   for (
-    const [text, most] of [[refused.to, MAX_ID], [
-      refused.why,
-      MAX_TEXT,
-    ]] as const
+    const [text, most] of [
+      [refused.to, MAX_ID],
+      [refused.why, MAX_TEXT],
+    ] as const
   ) {
     const bytes = encoder.encode(text).subarray(0, most);
     writer.u8(bytes.length);

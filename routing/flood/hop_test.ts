@@ -140,11 +140,10 @@ Deno.test("hopRouter() does not forward packets for the node itself", () => {
   });
   network.node("n0").send(["n1"], bytes("x"));
   network.clock.tick(100);
-  assertEquals([packets, texts(network, "n1"), texts(network, "n2")], [
-    1,
-    ["x"],
-    [],
-  ]);
+  assertEquals(
+    [packets, texts(network, "n1"), texts(network, "n2")],
+    [1, ["x"], []],
+  );
 });
 
 Deno.test("hopRouter() delivers within its TTL, and reports packets that exceed it", () => {

@@ -64,10 +64,10 @@ Deno.test("Reachability forwards new nodes once", () => {
   const bench = new Bench();
   bench.up("a");
   bench.within(0);
-  bench.reachability.receiveLastHeard("a", [{ id: "x", age: 5 }, {
-    id: "me",
-    age: 0,
-  }]);
+  bench.reachability.receiveLastHeard("a", [
+    { id: "x", age: 5 },
+    { id: "me", age: 0 },
+  ]);
   bench.reachability.receiveLastHeard("a", [{ id: "x", age: 5 }]);
   assertEquals(bench.within(0), ["tell x to all but a"]);
   assertEquals([bench.nodes, bench.reachability.nextHop("x")], ["ax", "a"]);
@@ -81,10 +81,10 @@ Deno.test("Reachability sends a hello every 15 s while it has neighbours", () =>
   assertEquals(bench.within(14_999), []);
   assertEquals(bench.within(30_001), ["hello", "hello", "hello"]);
   bench.down("a");
-  assertEquals([bench.within(60_000), bench.clock.pending], [
-    ["gone a: this node has no links"],
-    0,
-  ]);
+  assertEquals(
+    [bench.within(60_000), bench.clock.pending],
+    [["gone a: this node has no links"], 0],
+  );
 });
 
 Deno.test("Reachability announces the nodes behind a broken link, and forgets those that stay silent", () => {
@@ -170,10 +170,10 @@ Deno.test("Reachability forgets silent nodes after 50 s, and reported ones after
   const bench = new Bench();
   bench.up("a");
   bench.reachability.heardFlood("x", "a", 1, 1);
-  bench.reachability.receiveLastHeard("a", [{ id: "y", age: 0 }, {
-    id: "z",
-    age: 0,
-  }]);
+  bench.reachability.receiveLastHeard("a", [
+    { id: "y", age: 0 },
+    { id: "z", age: 0 },
+  ]);
   bench.reachability.heardFlood("z", "a", 1, 1);
   assertEquals(bench.nodes, "axyz");
   bench.within(20_000);

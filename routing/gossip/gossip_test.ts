@@ -156,10 +156,13 @@ Deno.test("gossipRouter() sends unicasts on the route by which their recipient w
 });
 
 Deno.test("gossipRouter() searches for another route when a link has ended, and then sends the waiting packets", () => {
-  const network = linked([["a", "b"], ["b", "d"], ["a", "c"], ["c", "e"], [
-    "e",
-    "d",
-  ]]);
+  const network = linked([
+    ["a", "b"],
+    ["b", "d"],
+    ["a", "c"],
+    ["c", "e"],
+    ["e", "d"],
+  ]);
   network.cut("a", "b", "links");
   network.cut("b", "d", "links");
   network.clock.tick(10);

@@ -88,10 +88,9 @@ Deno.test("LinkStateDatabase.digest and hash do not depend on the order of chang
   const empty = new LinkStateDatabase("a");
   for (const database of [one, other]) {
     for (const record of database.records()) database.delete(record);
-    assertEquals([database.hash, database.digest, database.links], [
-      empty.hash,
-      empty.digest,
-      0,
-    ]);
+    assertEquals(
+      [database.hash, database.digest, database.links],
+      [empty.hash, empty.digest, 0],
+    );
   }
 });

@@ -103,8 +103,12 @@ export class RetransmitBuffer {
     const isDue = state.sent - state.requested >= REQUEST_COUNT ||
       this.#bytesSinceRequest >= REQUEST_BYTES;
     if (isDue) this.#requestAcks();
-    else {this.#cancel ??= this.#clock.after(REQUEST_DELAY, () =>
-        this.#requestAcks());}
+    else {
+      this.#cancel ??= this.#clock.after(
+        REQUEST_DELAY,
+        () => this.#requestAcks(),
+      );
+    }
   }
 
   /** Removes the packets of a lane up to this number. */

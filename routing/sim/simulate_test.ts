@@ -43,12 +43,15 @@ function crashes(limit: number): Scenario {
 
 Deno.test("simulate() reports the distribution of measured values", async () => {
   const seeds: number[] = [];
-  const report = await simulate<{ readonly at: number }>({
-    name: "numbers",
-    targets: { ms: { p99: 98, max: 120 }, other: { max: 1 } },
-    script: () => [],
-    run: ({ seed }) => ({ ms: seed }),
-  }, { seeds: 100, from: 11, progress: ({ seeds: done }) => seeds.push(done) });
+  const report = await simulate<{ readonly at: number }>(
+    {
+      name: "numbers",
+      targets: { ms: { p99: 98, max: 120 }, other: { max: 1 } },
+      script: () => [],
+      run: ({ seed }) => ({ ms: seed }),
+    },
+    { seeds: 100, from: 11, progress: ({ seeds: done }) => seeds.push(done) },
+  );
   assertEquals(report.figures, {
     ms: { count: 100, p50: 60, p99: 109, max: 110 },
   });
@@ -93,53 +96,61 @@ Deno.test("simulate() repeats a failure from its seed", async () => {
 
 Deno.test("simulate() fails a run that differs when it is repeated", async () => {
   let runs = 0;
-  const { failure } = await simulate({
-    name: "moody",
-    script: () => [],
-    run(run) {
-      const network = run.network();
-      network.add(`n${runs++}`, { router: peerRouter() });
-      network.connect(`n${runs - 1}`, `n${runs - 1}`);
-      return {};
+  const { failure } = await simulate(
+    {
+      name: "moody",
+      script: () => [],
+      run(run) {
+        const network = run.network();
+        network.add(`n${runs++}`, { router: peerRouter() });
+        network.connect(`n${runs - 1}`, `n${runs - 1}`);
+        return {};
+      },
     },
-  }, { seeds: 1, from: 100 });
+    { seeds: 1, from: 100 },
+  );
   assertStringIncludes(String(failure?.error), "Cannot repeat seed 100");
 });
 
 Deno.test("simulate() fails a run that reads the real clock", async () => {
-  const { failure } = await simulate({
-    name: "impatient",
-    script: () => [],
-    run: () => ({ now: Date.now() }),
-  }, { seeds: 1 });
+  const { failure } = await simulate(
+    { name: "impatient", script: () => [], run: () => ({ now: Date.now() }) },
+    { seeds: 1 },
+  );
   assertStringIncludes(String(failure?.error), "Cannot use Date.now");
 });
 
 Deno.test("simulate() fails a run that makes a second network", async () => {
-  const { failure } = await simulate({
-    name: "double",
-    script: () => [],
-    run(run) {
-      run.network();
-      run.network();
-      return {};
+  const { failure } = await simulate(
+    {
+      name: "double",
+      script: () => [],
+      run(run) {
+        run.network();
+        run.network();
+        return {};
+      },
     },
-  }, { seeds: 1 });
+    { seeds: 1 },
+  );
   assertStringIncludes(String(failure?.error), "a run has one");
 });
 
 Deno.test("simulate() keeps the order of microtasks while the runtime loads a module", async () => {
   const order: string[] = [];
-  await simulate({
-    name: "first hash",
-    isAsync: true,
-    script: () => [],
-    run() {
-      queueMicrotask(() => order.push("microtask"));
-      createHash("sha256").digest();
-      order.push("hash");
-      return Promise.resolve({});
+  await simulate(
+    {
+      name: "first hash",
+      isAsync: true,
+      script: () => [],
+      run() {
+        queueMicrotask(() => order.push("microtask"));
+        createHash("sha256").digest();
+        order.push("hash");
+        return Promise.resolve({});
+      },
     },
-  }, { seeds: 1 });
+    { seeds: 1 },
+  );
   assertEquals(order, ["hash", "microtask"]);
 });

@@ -163,10 +163,7 @@ export function inspectSuite(factory: RouterFactory, links: Pairs): Suite {
     },
 
     "two nodes with only a leaf between them cannot reach each other": () => {
-      const network = leafy(["a", "b", "leaf"], [
-        ["leaf", "a"],
-        ["leaf", "b"],
-      ]);
+      const network = leafy(["a", "b", "leaf"], [["leaf", "a"], ["leaf", "b"]]);
       for (const id of ["a", "b"]) {
         assertEquals([...network.node(id).router.nodes], ["leaf"]);
       }

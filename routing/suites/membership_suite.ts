@@ -257,11 +257,10 @@ function membershipSuite(
       membership.link({ type: "down", id: "b", reason: "?" });
       membership.link({ type: "unreachable", id: "b", reason: "?" });
       membership.link({ type: "up", peer: peer("x", 1) });
-      assertEquals([node.timers, node.sent, node.events.length], [
-        0,
-        sent,
-        before,
-      ]);
+      assertEquals(
+        [node.timers, node.sent, node.events.length],
+        [0, sent, before],
+      );
     },
 
     "a restart replaces the previous run": () => {
@@ -318,10 +317,10 @@ function membershipSuite(
     "a node that restarts with its clock set back joins under a higher incarnation":
       () => {
         for (
-          const [how, reason] of [["links", "failed"], [
-            "silence",
-            "restarted",
-          ]] as const
+          const [how, reason] of [
+            ["links", "failed"],
+            ["silence", "restarted"],
+          ] as const
         ) {
           const network = cluster(["a", "b", "c"]);
           const first = network.node("c").self.incarnation;

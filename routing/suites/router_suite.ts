@@ -359,19 +359,18 @@ export function routerSuite(factory: RouterFactory, links: Pairs): Suite {
       router.close();
       const { sent, timers } = node;
       assertEquals(timers, 0);
-      assertEquals([
-        router.send("all", text("x")),
-        router.send(["a"], text("x")),
-      ], [0, 0]);
+      assertEquals(
+        [router.send("all", text("x")), router.send(["a"], text("x"))],
+        [0, 0],
+      );
       router.receive("a", text("x"), "data");
       router.link({ type: "up", peer: member });
       router.link({ type: "down", id: "a", reason: "?" });
       router.member({ type: "leave", member, reason: "left" });
-      assertEquals([node.timers, node.sent, node.delivered.length], [
-        0,
-        sent,
-        0,
-      ]);
+      assertEquals(
+        [node.timers, node.sent, node.delivered.length],
+        [0, sent, 0],
+      );
     },
 
     "uses no time and no randomness but the context's": () => {

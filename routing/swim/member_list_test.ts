@@ -112,11 +112,10 @@ Deno.test("MemberList has a separate probe order for members that were never hea
   const y = memberList.get("y");
   assert(y !== undefined);
   memberList.markHeard(y);
-  assertEquals([memberList.routed, memberList.routeless, y.isRouteless], [
-    2,
-    2,
-    false,
-  ]);
+  assertEquals(
+    [memberList.routed, memberList.routeless, y.isRouteless],
+    [2, 2, false],
+  );
   assertEquals(memberList.withdrawReports("a"), []);
   assertEquals(memberList.withdrawReports("b").map(({ id }) => id).sort(), [
     "x",

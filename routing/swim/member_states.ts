@@ -674,9 +674,11 @@ export class MemberStates implements ProbesOwner, CandidatesOwner {
     let isNew = known === null || suspicion.raise(incarnation);
     if (by !== null) {
       isNew = suspicion.confirmReported(by, suspectedBy) || isNew;
-    } else {for (const id of suspectedBy) {
+    } else {
+      for (const id of suspectedBy) {
         if (suspicion.confirm(id)) isNew = true;
-      }}
+      }
+    }
     if (isNew && !entry.isRouteless) this.#gossipUpdate(suspicion.encoded);
     if (isDeclaredDead) suspicion.isDeclaredDead = true;
     if (isNew || isDeclaredDead) this.#planDeadline(entry, suspicion);

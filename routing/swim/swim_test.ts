@@ -268,9 +268,12 @@ Deno.test("swim() names failed helpers as suspecting, except those without a rou
   }
   bench.pass(600, ...others);
   const [warning] = bench.sent(GOSSIP);
-  assertEquals([warning?.to, warning?.updates], ["a", [
-    suspect("a", ["self", ...failedHelpers]),
-  ]]);
+  assertEquals(
+    [warning?.to, warning?.updates],
+    ["a", [
+      suspect("a", ["self", ...failedHelpers]),
+    ]],
+  );
 });
 
 Deno.test("swim() keeps a suspect that refutes", () => {

@@ -104,12 +104,15 @@ Deno.test("EncodedUpdate leaves out addresses that a recipient may not learn", (
     const [update] = parse(bytes);
     return update?.kind === ALIVE ? update.peer.addresses : [];
   };
-  assertEquals([sentUpdates("x"), sentUpdates("y"), sentUpdates("x")], [
-    ["one", "two"],
-    ["two"],
+  assertEquals(
+    [sentUpdates("x"), sentUpdates("y"), sentUpdates("x")],
     [
-      "one",
-      "two",
+      ["one", "two"],
+      ["two"],
+      [
+        "one",
+        "two",
+      ],
     ],
-  ]);
+  );
 });

@@ -15,10 +15,11 @@ export function fileServers(
     files.get(id)?.[Symbol.dispose]();
     const storage = inThread(`${folder}/${id}.db`);
     files.set(id, storage);
-    return internalObjects(Book, { voters, storage }, {
-      partitions: 12,
-      calm: 1_000,
-    });
+    return internalObjects(
+      Book,
+      { voters, storage },
+      { partitions: 12, calm: 1_000 },
+    );
   };
   return Object.assign(servers, {
     [Symbol.dispose](): void {

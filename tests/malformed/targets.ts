@@ -215,14 +215,17 @@ function plainHello(): Target {
     samples,
     read: (input) => {
       let given: Uint8Array | null = input;
-      return protocol.introduce({
-        send: () => Promise.resolve(),
-        receive: () => {
-          const message = given;
-          given = null;
-          return Promise.resolve(message);
+      return protocol.introduce(
+        {
+          send: () => Promise.resolve(),
+          receive: () => {
+            const message = given;
+            given = null;
+            return Promise.resolve(message);
+          },
         },
-      }, { ...hello, role: "acceptor", self: () => introduction("b") });
+        { ...hello, role: "acceptor", self: () => introduction("b") },
+      );
     },
     isExpected: isProtocol,
   };

@@ -228,10 +228,10 @@ async function aborted({ ada, cyd }: Trio): Promise<void> {
   );
   assertEquals(told.reason, "aborted");
   await received[1]?.promise;
-  assertEquals([ada.counters.streamsFailed, cyd.counters.streamsFailed], [
-    2,
-    2,
-  ]);
+  assertEquals(
+    [ada.counters.streamsFailed, cyd.counters.streamsFailed],
+    [2, 2],
+  );
 }
 
 async function refused({ ada, cyd }: Trio): Promise<void> {

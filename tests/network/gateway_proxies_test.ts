@@ -94,9 +94,12 @@ Deno.test({
       await until(() => heard.events.at(-1) === `ada: ${line}`);
     }
     await plain.body?.cancel();
-    assertEquals([heard.states.length, heard.events.length, [
-      ...world.modes.values(),
-    ]], [1, 3, ["poll"]]);
+    assertEquals(
+      [heard.states.length, heard.events.length, [
+        ...world.modes.values(),
+      ]],
+      [1, 3, ["poll"]],
+    );
   },
 });
 

@@ -262,10 +262,10 @@ Deno.test("PostgreSQL", async (t) => {
       await assertRejects(join, Error, "is being deleted");
       assertEquals(await seal("new", 2), false);
       assertEquals(await features.purge(feature), null);
-      assertEquals([await seal("paused", 1), await seal("new", 1)], [
-        false,
-        true,
-      ]);
+      assertEquals(
+        [await seal("paused", 1), await seal("new", 1)],
+        [false, true],
+      );
       await database.sql(
         `insert into ${schema}.keys values (gen_random_uuid(), 'test/mails/jobs', 0, 'queue', 1, 1, 1)`,
       );

@@ -37,11 +37,15 @@ for (const runtime of ["deno", ...Deno.env.get("RUNTIMES")?.split(",") ?? []]) {
     // In Bun, it hears those of runs, too.
     const isOfRun = (line: string): boolean =>
       runtime.endsWith("bun") && /^heard (?!.*of no run)/.test(line);
-    assertEquals([code, lines.filter((line) => !isOfRun(line))], [0, [
-      ...ENDS,
-      "heard Error: of no run",
-      "foreign done",
-      "listeners 1",
-    ]], errors);
+    assertEquals(
+      [code, lines.filter((line) => !isOfRun(line))],
+      [0, [
+        ...ENDS,
+        "heard Error: of no run",
+        "foreign done",
+        "listeners 1",
+      ]],
+      errors,
+    );
   });
 }

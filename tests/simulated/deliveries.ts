@@ -439,27 +439,28 @@ class Test {
       if (this.#network.clock.now() > this.#calledUntil) return;
       this.#deliver(run, "set", "all", null);
     });
-    const handle = (
-      name: keyof Events,
-      fails: (number: number) => boolean,
-    ) =>
-    (number: number): Promise<void> | void => {
-      const key = `${name} ${number}`;
-      const one = handled.get(key) ?? { begun: 0, ended: 0, failed: 0 };
-      handled.set(key, one);
-      one.begun++;
-      const end = (): void => {
-        if (!fails(number)) one.ended++;
-        else {
-          one.failed++;
-          throw new Error("the handler fails");
-        }
+    const handle =
+      (
+        name: keyof Events,
+        fails: (number: number) => boolean,
+      ) =>
+      (number: number): Promise<void> | void => {
+        const key = `${name} ${number}`;
+        const one = handled.get(key) ?? { begun: 0, ended: 0, failed: 0 };
+        handled.set(key, one);
+        one.begun++;
+        const end = (): void => {
+          if (!fails(number)) one.ended++;
+          else {
+            one.failed++;
+            throw new Error("the handler fails");
+          }
+        };
+        if (number % 3 > 0) return end();
+        const { promise, resolve } = Promise.withResolvers<void>();
+        clock.after(number * 37 % 400, resolve);
+        return promise.then(end);
       };
-      if (number % 3 > 0) return end();
-      const { promise, resolve } = Promise.withResolvers<void>();
-      clock.after(number * 37 % 400, resolve);
-      return promise.then(end);
-    };
     node.on("set", handle("set", () => false));
     node.on("flaky", handle("flaky", (number) => (number + at) % 3 === 0));
     if (at > 0) {

@@ -73,9 +73,10 @@ export function graphs(parts: Parts): Scenario<Broadcast> {
           for (const [at, { sender }] of run.script.entries()) {
             const isOwn =
               network.nodes[Math.floor(ids.length * sender)] === node;
-            const count = node.delivered.filter(({ payload }) =>
-              contentOf(payload)?.[0] === at
-            ).length;
+            const count =
+              node.delivered.filter(({ payload }) =>
+                contentOf(payload)?.[0] === at
+              ).length;
             if (count === (isOwn ? 0 : 1)) {
               continue;
             }

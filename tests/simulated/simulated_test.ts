@@ -153,18 +153,21 @@ Deno.test("equal seeds give equal runs, and different seeds different ones", asy
   const hashOf = async (seed: number): Promise<string | undefined> => {
     let hash: (() => string) | undefined;
     const scenario = nodes(partsOf("peer", "swim"));
-    const { failure } = await simulate({
-      ...scenario,
-      run: (run) =>
-        scenario.run({
-          ...run,
-          network: (options) => {
-            const network = run.network(options);
-            hash = () => network.hash;
-            return network;
-          },
-        }),
-    }, { seeds: 1, from: seed, shrinkRuns: 0 });
+    const { failure } = await simulate(
+      {
+        ...scenario,
+        run: (run) =>
+          scenario.run({
+            ...run,
+            network: (options) => {
+              const network = run.network(options);
+              hash = () => network.hash;
+              return network;
+            },
+          }),
+      },
+      { seeds: 1, from: seed, shrinkRuns: 0 },
+    );
     assertEquals(failure, null);
     return hash?.();
   };

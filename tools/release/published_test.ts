@@ -145,10 +145,9 @@ Deno.test("a program outside the checkout can use the published packages", async
         await deno(["run", cli, "secret"], folder, env),
         /^[\w-]{43}$/m,
       );
-      const { version } = releases.find(({ name }) =>
-        name === "@devts/devts"
-      ) ??
-        { version: "" };
+      const { version } =
+        releases.find(({ name }) => name === "@devts/devts") ??
+          { version: "" };
       const url = `jsr:@devts/devts@${version}/cli`;
       assertMatch(
         await deno(["run", url, "secret"], folder, env),

@@ -60,10 +60,10 @@ Deno.test("a release stops before any upload if the tag is wrong, or npm lacks t
 
 Deno.test("a release names its repository, and skips npm if it has the version", async () => {
   const first = await prepare("v1.0.0", `echo '"0.9.0"'`);
-  assertEquals([first.repository.url, first.output], [
-    "git+https://git.example/owner/devts.git",
-    "is_on_npm=false\n",
-  ]);
+  assertEquals(
+    [first.repository.url, first.output],
+    ["git+https://git.example/owner/devts.git", "is_on_npm=false\n"],
+  );
   assertEquals(
     (await prepare("v1.0.0", `echo '["0.9.0","1.0.0"]'`)).output,
     "is_on_npm=true\n",

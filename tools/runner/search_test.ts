@@ -60,10 +60,10 @@ Deno.test("the search goes on after a failure and a hang, and prints commands th
     "deno task search --minutes=9 --from=10 --timeout=15",
   );
   assertMatch(text, /unlucky[^]*It hangs[^]* 9 {2}a_test.ts\n/);
-  assertEquals([code, text.split("\n").at(-1)], [
-    1,
-    "FAILED | 6 passed | 3 failed",
-  ]);
+  assertEquals(
+    [code, text.split("\n").at(-1)],
+    [1, "FAILED | 6 passed | 3 failed"],
+  );
   const [first = "", ...others] = text.match(/(?<=^Repeat it: ).*/gm) ?? [];
   assertEquals(others, [
     "SEEDS=1 FROM=12 deno task test a_test.ts --filter 'spins'",

@@ -139,11 +139,15 @@ await serve({
   },
   subscribe: async (args) => {
     const name = serviceOf(args.number("index"));
-    await start(name, [args.text("url")], [{
+    await start(
       name,
-      events: Object.fromEntries(KINDS.map((kind) => [kind, receive])),
-      actions: { echo: ({ params }: Context) => params },
-    }]);
+      [args.text("url")],
+      [{
+        name,
+        events: Object.fromEntries(KINDS.map((kind) => [kind, receive])),
+        actions: { echo: ({ params }: Context) => params },
+      }],
+    );
     return {};
   },
   connect: async (args) => {

@@ -23,10 +23,14 @@ export function withLabelWarning(
       get<T>(name: string): T | undefined {
         const version = rows.of(name)?.migrations.length ?? 0;
         if (version > highest) {
-          warnOnce(scope, "migrated labels", () =>
-            `\`labels\` reads the row ${
-              quoted(name)
-            }, which has a migration, so searches may use labels from before it; raise the labels of that row to ${version} in \`labelVersions\``);
+          warnOnce(
+            scope,
+            "migrated labels",
+            () =>
+              `\`labels\` reads the row ${
+                quoted(name)
+              }, which has a migration, so searches may use labels from before it; raise the labels of that row to ${version} in \`labelVersions\``,
+          );
         }
         return store.get<T>(name);
       },

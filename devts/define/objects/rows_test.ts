@@ -66,10 +66,10 @@ testDefined(
     await tea.raise(1);
     const name = await tea.use("append", "offer/", 250);
     assertEquals(await tea.price(), 401);
-    assertEquals(await tea.use("entries", "offer/"), [["offer/!", 300], [
-      name,
-      250,
-    ]]);
+    assertEquals(await tea.use("entries", "offer/"), [
+      ["offer/!", 300],
+      [name, 250],
+    ]);
     await assertRejects(
       () => tea.use("list"),
       Error,
@@ -86,10 +86,13 @@ testDefined(
 
     const app = mount(await deploy(), { products });
     tea = app.products.get("tea");
-    assertEquals([await tea.price(), await tea.use("list", "offer/")], [500, [
-      300,
-      250,
-    ]]);
+    assertEquals(
+      [await tea.price(), await tea.use("list", "offer/")],
+      [500, [
+        300,
+        250,
+      ]],
+    );
     await tea.use("clear");
     assertEquals(await tea.use("list"), []);
   },
@@ -122,10 +125,10 @@ testDefined(
     assert(world.warnings.some((line) => line.includes("all its migrations")));
     app = mount(await deploy(), featuresOf(Product));
     await world.clock.advance(HOUR);
-    assertEquals([await app.flow.result(run), await app.looks.result(job)], [
-      450,
-      450,
-    ]);
+    assertEquals(
+      [await app.flow.result(run), await app.looks.result(job)],
+      [450, 450],
+    );
   },
 );
 
@@ -265,11 +268,11 @@ testDefined(
   "labels that read a migrated row warn until they have its version",
   async ({ newNode, warnings }) => {
     for (
-      const [row, value, count] of [["name", 0, 0], ["price", 1, 0], [
-        "price",
-        0,
-        1,
-      ]] as const
+      const [row, value, count] of [
+        ["name", 0, 0],
+        ["price", 1, 0],
+        ["price", 0, 1],
+      ] as const
     ) {
       const all = define.objects("products", Product, {
         labels: (store) => ({ value: store.get(row) }),

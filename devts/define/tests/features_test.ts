@@ -171,9 +171,10 @@ testDefined(
     const id = await app.flow.start();
     await clock.advance(HOUR);
     assertEquals(await app.flow.result(id), [3, 8, 0]);
-    assertEquals([await app.echo.result("e"), sent, warnings], [7, [
-      "allowed: true",
-    ], []]);
+    assertEquals(
+      [await app.echo.result("e"), sent, warnings],
+      [7, ["allowed: true"], []],
+    );
   },
 );
 

@@ -108,15 +108,18 @@ function calleeOf(
       refuse(why).catch(reject);
   let isNamed = false;
   queueMicrotask(() => isNamed || refuse("no method was called"));
-  return new Proxy({}, {
-    get(_, method): unknown {
-      if (typeof method !== "string") return undefined;
-      isNamed = true;
-      if (method === "then") {
-        return thenOf('the object was awaited, and it has no method "then"');
-      }
-      const then = thenOf(`${method} was awaited, but not called`);
-      return Object.assign(methodOf(method), { then });
+  return new Proxy(
+    {},
+    {
+      get(_, method): unknown {
+        if (typeof method !== "string") return undefined;
+        isNamed = true;
+        if (method === "then") {
+          return thenOf('the object was awaited, and it has no method "then"');
+        }
+        const then = thenOf(`${method} was awaited, but not called`);
+        return Object.assign(methodOf(method), { then });
+      },
     },
-  });
+  );
 }

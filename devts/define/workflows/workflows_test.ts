@@ -284,9 +284,10 @@ Deno.test("a second start needs an equal input, and a message needs a run", asyn
   assertEquals(missing.reason, "missing");
   await app.orders.send("a", "paid", 2, { early: true });
   await app.orders.start(input, { id: "a" });
-  await app.orders.start({ ...input, lines: [{ qty: 1, sku: "tea" }] }, {
-    id: "a",
-  });
+  await app.orders.start(
+    { ...input, lines: [{ qty: 1, sku: "tea" }] },
+    { id: "a" },
+  );
   await assertRejects(
     () => app.orders.start({ ...input, at: new Date(1) }, { id: "a" }),
     RunConflictError,
@@ -326,11 +327,10 @@ Deno.test("what is published to a wrong id is reported, and holds up nothing", a
   ]);
   assertInstanceOf(failures[0]?.error, RunConflictError);
   const { refusedStarts, unexpectedMessages } = app.orders.counters;
-  assertEquals([refusedStarts, unexpectedMessages, log.warnings.length], [
-    1,
-    2,
-    4,
-  ]);
+  assertEquals(
+    [refusedStarts, unexpectedMessages, log.warnings.length],
+    [1, 2, 4],
+  );
 });
 
 Deno.test("wrong options throw", async () => {

@@ -79,9 +79,11 @@ class Server implements WatchSource {
     for (const [handler, at] of this.watchers) {
       this.watchers.set(handler, Math.max(at ?? count, last));
       if (at === null) handler.start(count, { epoch, n: count - base });
-      else {for (let n = at + 1; n <= last; n++) {
+      else {
+        for (let n = at + 1; n <= last; n++) {
           handler.event(n, { epoch, n: n - base });
-        }}
+        }
+      }
     }
   }
 }

@@ -6,10 +6,10 @@ Deno.test("the default of maxJobs rises only where no owner must load the whole 
   const allowed = (
     whyNotLong: string | null,
   ): boolean[] => {
-    const limits = new Limits({ whyNotLong }, {
-      rules: rulesOf({}),
-      warn: () => {},
-    });
+    const limits = new Limits(
+      { whyNotLong },
+      { rules: rulesOf({}), warn: () => {} },
+    );
     return [
       ...[100_000, 100_001, 20_000_001].map((count) =>
         limits.allowOpen(count, 0)

@@ -231,12 +231,15 @@ Deno.test("the data of overruled calls counts towards the 32 MiB", () => {
   const all = schedules();
   const times = { cron: "0 2 * * *", timeZone: "UTC", missed: "once" } as const;
   const schedule = { ...times, data: new Uint8Array(12 * 2 ** 20) };
-  assertEquals([
-    all.set("a", schedule, 0),
-    all.overrule("a", schedule, 0),
-    all.set("b", schedule, 0),
-    all.overrule("a", null, 0),
-    all.set("b", schedule, 0),
-    all.overrule("a", schedule, 0),
-  ], [true, true, false, true, true, false]);
+  assertEquals(
+    [
+      all.set("a", schedule, 0),
+      all.overrule("a", schedule, 0),
+      all.set("b", schedule, 0),
+      all.overrule("a", null, 0),
+      all.set("b", schedule, 0),
+      all.overrule("a", schedule, 0),
+    ],
+    [true, true, false, true, true, false],
+  );
 });

@@ -18,10 +18,10 @@ Deno.test("queues spread evenly, and a deploy or a crash moves only what it must
   /** Checks what each server owns, and how often it has taken a queue. */
   const expect = async (owned: number, claimed: number[]): Promise<void> => {
     await cluster.clock.pass(15_000);
-    assertEquals([sums("ownedPartitions"), sums("claimed")], [
-      servers.map(() => owned),
-      claimed,
-    ]);
+    assertEquals(
+      [sums("ownedPartitions"), sums("claimed")],
+      [servers.map(() => owned), claimed],
+    );
   };
   await expect(12, [12]);
   for (let n = 0; n < 2; n++) {

@@ -26,10 +26,11 @@ class Scene extends DatabaseCluster {
     seed = 1,
     wallClock?: () => number,
   ) {
-    super({ jobsWith: create, sizes: TINY }, {}, {
-      seed,
-      ...wallClock && { wallClock },
-    });
+    super(
+      { jobsWith: create, sizes: TINY },
+      {},
+      { seed, ...wallClock && { wallClock } },
+    );
   }
 
   async start(defined: DefinedRules, isCallOnly = false): Promise<Server> {

@@ -51,10 +51,10 @@ class Scene extends DatabaseCluster {
   async assertRounds(tenants: string, count: number): Promise<void> {
     const started = await this.run(count * tenants.length);
     const round = started.slice(0, tenants.length);
-    assertEquals([[...round].sort().join(""), started], [
-      tenants,
-      round.repeat(count),
-    ]);
+    assertEquals(
+      [[...round].sort().join(""), started],
+      [tenants, round.repeat(count)],
+    );
   }
 }
 

@@ -35,8 +35,8 @@ export const JOBS: Part = {
   sql: `
 -- The same rows as in version 1, which decoded all jobs before it returned the first.
 create or replace view jobs as${
-    storedJobs(`${QUEUES} and slot >= 'djob/' and slot < 'djob0'`, QUEUES)
-  }
+  storedJobs(`${QUEUES} and slot >= 'djob/' and slot < 'djob0'`, QUEUES)
+}
   union all${IN_OUTBOX};
 
 -- Returns the rows of the view "jobs" with an id, by an index.

@@ -40,12 +40,12 @@ declare _role text;
 begin
   for _role in select distinct grantee::regrole::text from pg_proc, aclexplode(proacl)
     where oid in ('call(text, text)'::regprocedure, '${
-    ADDING_FUNCTIONS[0]
-  }'::regprocedure) and grantee <> 0
+      ADDING_FUNCTIONS[0]
+    }'::regprocedure) and grantee <> 0
   loop
     execute 'grant execute on function ${
-    PUBLISHING_FUNCTIONS.join(", ")
-  } to ' || _role;
+      PUBLISHING_FUNCTIONS.join(", ")
+    } to ' || _role;
   end loop;
 end;
 `,

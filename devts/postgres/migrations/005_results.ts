@@ -65,8 +65,8 @@ begin
   for _item in select * from jsonb_to_recordset(a->'items') item (i int, part int, after text collate "C") order by i loop
     if (select is_listed from fences where feature = _feature and part = _item.part) then
       select array_agg(key), ${END} into _keys, _end from (${
-    nextOf("result_keys")
-  }) next;
+        nextOf("result_keys")
+      }) next;
     else
       with next as (${nextOf("keys")}),
       found as (select * from next where (select true from rows where id = next.id and slot >= 'r' limit 1)),

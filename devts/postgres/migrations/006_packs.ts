@@ -24,8 +24,8 @@ function jobsIn(runs: string): string {
   return `
     select 'djob/' || substr(pack.slot, 9) || convert_from(substr(halves, 18 * i + 1, 18), 'UTF8') as job_slot, template, shared,
       is_done, first_number + i as number, substr(payloads, ${
-    offsetAt("i")
-  } + 1, ${offsetAt("(i + 1)")} - ${offsetAt("i")}) as payload
+        offsetAt("i")
+      } + 1, ${offsetAt("(i + 1)")} - ${offsetAt("i")}) as payload
     from (
         select decode(run->>0, 'base64') as template, decoded(decode(run->>0, 'base64')) as shared, (run->1)::boolean as is_done,
           (run->2)::bigint as first_number, convert_to(run->>3, 'UTF8') as halves, decode(run->>4, 'base64') as offsets,
@@ -60,12 +60,12 @@ declare
   _pack text = 'dpacked/' || left(id, 18);
 begin
   return query${
-  allJobs(
-    "keys.id = _key and slot = _slot",
-    "keys.id = _key and position(_bytes in rows.value) > 0",
-    "slot = _pack",
-  )
-}
+    allJobs(
+      "keys.id = _key and slot = _slot",
+      "keys.id = _key and position(_bytes in rows.value) > 0",
+      "slot = _pack",
+    )
+  }
   where outbox.cluster = find_job.cluster and outbox.queue = find_job.queue and outbox.id = find_job.id;
 end $$;
 `;

@@ -480,10 +480,10 @@ Deno.test({
           (one) => one.end(),
         );
         await trial.job((once) => once(pool, () => {})).result;
-        assertEquals([sees, /a subclass/.test(trial.warnings.join())], [
-          binds,
-          !binds,
-        ]);
+        assertEquals(
+          [sees, /a subclass/.test(trial.warnings.join())],
+          [binds, !binds],
+        );
       }
     });
 

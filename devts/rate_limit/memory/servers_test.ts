@@ -280,10 +280,10 @@ Deno.test("a guest takes from the limit, and neither owns nor merges counts", as
       assertEquals(remaining, RULE.limit - 1 - i);
     }
   }
-  assertEquals([
-    server.limit.counters.ownedPartitions,
-    guest.limit.counters.objects,
-  ], [256, 0]);
+  assertEquals(
+    [server.limit.counters.ownedPartitions, guest.limit.counters.objects],
+    [256, 0],
+  );
 });
 
 const FAULTS: readonly [Omit<Mutation, "folder">, typeof deploy][] = [

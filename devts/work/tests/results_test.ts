@@ -155,11 +155,14 @@ Deno.test("plain data fits without its hidden properties, if it is too long with
 
 Deno.test("what a plain object hides is neither read nor stored, except the id of a request", async () => {
   let reads = 0;
-  const options = Object.defineProperties({ user: "ada" }, {
-    password: { value: "secret" },
-    token: { get: () => ++reads },
-    _request_id: { value: "req_1" },
-  });
+  const options = Object.defineProperties(
+    { user: "ada" },
+    {
+      password: { value: "secret" },
+      token: { get: () => ++reads },
+      _request_id: { value: "req_1" },
+    },
+  );
   const logger = new Log();
   for (const copy of await passed(() => options, { logger })) {
     assertEquals(propertiesOf(copy)._request_id, "req_1");

@@ -50,9 +50,11 @@ testRule(
 );
 
 testRule("large runs that rest are evicted early", async (lab) => {
-  const flow = await lab.deploy((step) => makeReport(step), {}, {
-    maxMemory: 3 * SIZE,
-  });
+  const flow = await lab.deploy(
+    (step) => makeReport(step),
+    {},
+    { maxMemory: 3 * SIZE },
+  );
   for (let n = 0; n < 20; n++) {
     await flow.start(undefined, { id: `${n}` });
     await lab.clock.advance(0);

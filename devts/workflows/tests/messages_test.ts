@@ -655,9 +655,9 @@ Deno.test("the log names a run that ends with unread messages", async () => {
   for (const id of ["one", "three"]) {
     await flow.result(await flow.start(undefined, { id }));
   }
-  assertEquals([lab.log.of("warn").length, flow.counters.unreadMessages], [
-    1,
-    2,
-  ]);
+  assertEquals(
+    [lab.log.of("warn").length, flow.counters.unreadMessages],
+    [1, 2],
+  );
   assertMatch(lab.log.of("warn").join(), /"three" has ended with 2 unread/);
 });

@@ -306,10 +306,13 @@ Deno.test({
     );
     for (const flow of [plain, labelled]) {
       await flow.result("a");
-      assertEquals([
-        await foundIds(flow, { state: "done" }),
-        await foundIds(flow, { state: "running" }),
-      ], [["a"], []]);
+      assertEquals(
+        [
+          await foundIds(flow, { state: "done" }),
+          await foundIds(flow, { state: "running" }),
+        ],
+        [["a"], []],
+      );
     }
   });
 
@@ -508,10 +511,10 @@ Deno.test({
     await clock.advance(DAY);
     await node.drain();
     const next = await shop.serve("next");
-    assertEquals([await next.orders.get("a"), await next.orders.get("b")], [
-      null,
-      null,
-    ]);
+    assertEquals(
+      [await next.orders.get("a"), await next.orders.get("b")],
+      [null, null],
+    );
     assert(shop.read < 150_000, `${shop.read} bytes were read`);
   });
 

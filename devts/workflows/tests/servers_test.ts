@@ -95,10 +95,10 @@ Deno.test("runs that sleep or have ended are evicted, and a deploy loads none", 
   const old = await site.serve("a", run);
   await site.start(old.flow, 100);
   await pass(site.clock, 10_000);
-  assertEquals([old.flow.counters.objects, old.flow.counters.doneRuns], [
-    0,
-    50,
-  ]);
+  assertEquals(
+    [old.flow.counters.objects, old.flow.counters.doneRuns],
+    [0, 50],
+  );
   await passFor(site.clock, old.node.drain());
   const { flow } = await site.serve("b", run);
   await pass(site.clock, 10_000);

@@ -38,6 +38,6 @@ export type FunctionIn<T, Path extends string = "", Levels = [1, 1, 1, 1]> =
  */
 export type Sendable<T, What extends string> = [FunctionIn<T>] extends [never]
   ? T
-  : `${What}${FunctionIn<
-    T
-  >} is a function, which cannot be sent: use plain objects without methods`;
+  : `${What}${
+    FunctionIn<T>
+  } is a function, which cannot be sent: use plain objects without methods`;

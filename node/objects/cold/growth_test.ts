@@ -55,10 +55,13 @@ Deno.test("a partly loaded key gets three replicas, and says why it must then be
   const { isPartial, whyNotLong } = await servers.settle(
     servers.shelf("b").state(),
   );
-  assertEquals([isPartial, whyNotLong], [
-    false,
-    "it has replicas on 3 servers; use postgres(), or sqlite() on a single server",
-  ]);
+  assertEquals(
+    [isPartial, whyNotLong],
+    [
+      false,
+      "it has replicas on 3 servers; use postgres(), or sqlite() on a single server",
+    ],
+  );
 });
 
 Deno.test("a key that is too large keeps its replica: all servers say so and are ready, and it moves once it is small", async () => {

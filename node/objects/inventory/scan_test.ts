@@ -25,11 +25,9 @@ Deno.test("the size of a million keys is estimated from a few pages", async () =
     [Symbol.asyncDispose]: unused,
   }, "accounts");
   const { keys, bytes, waiting, isEstimate } = await scan.measure(5_000);
-  assertEquals([keys, bytes, waiting, isEstimate], [
-    1_000_000,
-    10_000_000,
-    500_000,
-    true,
-  ]);
+  assertEquals(
+    [keys, bytes, waiting, isEstimate],
+    [1_000_000, 10_000_000, 500_000, true],
+  );
   assertEquals(read, 6_000);
 });

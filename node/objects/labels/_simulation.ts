@@ -395,9 +395,11 @@ class Run extends World {
     await Promise.all(servers.flatMap(({ things, app }) => {
       if (!app) return [];
       const all = app.of(this.#below(30));
-      const wheres: Where[] = [all, { size: this.#below(2) }, {
-        color: this.#below(3),
-      }];
+      const wheres: Where[] = [
+        all,
+        { size: this.#below(2) },
+        { color: this.#below(3) },
+      ];
       return wheres.map((where, i) =>
         this.#model.check(things, app, where, 2 + this.#below(6)).catch(
           (error) => {

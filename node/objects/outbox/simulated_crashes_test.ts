@@ -147,11 +147,15 @@ class Site {
     const use = (name: string, hosts: readonly string[]): Objects<Page> =>
       node.use(
         name,
-        internalObjects(Page, {
-          registers: this.#registers,
-          copies: hosts.length,
-          ...hosts.includes(id) && { storage },
-        }, { partitions: 2 }),
+        internalObjects(
+          Page,
+          {
+            registers: this.#registers,
+            copies: hosts.length,
+            ...hosts.includes(id) && { storage },
+          },
+          { partitions: 2 },
+        ),
       );
     const pages = use("pages", ids.length > 1 ? ids.slice(1) : ids);
     this.#servers.set(id, {

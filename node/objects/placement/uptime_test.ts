@@ -63,11 +63,14 @@ class Feature {
     const now = (): number => this.now;
     const clock = { now, after: () => () => {}, soon() {} };
     const scope = { clock, wallClock: now, signal: AbortSignal.abort() };
-    const uptime = new this.#Class({ scope, table: this, owned: new Map() }, {
-      isAlive: () => this.isAlive,
-      runsApart: () => false,
-      hostsOf: (entry) => entry,
-    });
+    const uptime = new this.#Class(
+      { scope, table: this, owned: new Map() },
+      {
+        isAlive: () => this.isAlive,
+        runsApart: () => false,
+        hostsOf: (entry) => entry,
+      },
+    );
     uptime.acquired();
     uptime.check();
     return uptime;
@@ -113,10 +116,10 @@ const RULES: Record<
     (feature) => {
       feature.isAlive = false;
       feature.run(HOUR);
-      assertEquals([feature.knows(START), feature.knows(START - HOUR)], [
-        true,
-        false,
-      ]);
+      assertEquals(
+        [feature.knows(START), feature.knows(START - HOUR)],
+        [true, false],
+      );
     },
     "due <= expired",
     "false",

@@ -89,10 +89,10 @@ Deno.test("a disk scans its keys for results only once, and only after an earlie
   assertLess(reads, 10);
 
   // This is a record of the journal as 0.6.0 writes it.
-  const value = packRows([{ key: "999", value: null }, {
-    key: `${rowPrefix(3, "7")}r0`,
-    value: BYTE,
-  }]);
+  const value = packRows([
+    { key: "999", value: null },
+    { key: `${rowPrefix(3, "7")}r0`, value: BYTE },
+  ]);
   await table.commit([{ key: "j999", value }]);
   assertEquals(await findAfterRestart(), ["1", "3", "7"]);
   assertEquals(await findAfterRestart(), ["1", "3", "7"]);

@@ -7,10 +7,10 @@ import { StagedChanges } from "./staged_changes.ts";
 function setUp() {
   const clock = new VirtualClock();
   const { signal } = new AbortController();
-  const staged = new StagedChanges({ clock, signal }, {
-    first: 1_000,
-    others: 250,
-  });
+  const staged = new StagedChanges(
+    { clock, signal },
+    { first: 1_000, others: 250 },
+  );
   /** Adds a piece of 100 bytes. Returns the number of rows once the change is whole. */
   const add = (key: string, piece: number, isLast = false) => {
     const rows = [["", new Uint8Array(100)]] as const;

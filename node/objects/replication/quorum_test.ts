@@ -156,11 +156,10 @@ Deno.test("an owner asks hosts again that have given no answer", async () => {
   const answers = quorum.gather(() =>
     Promise.resolve(clock.now() < back ? null : { ok: clock.now() })
   );
-  assertEquals([...(await passFor(clock, answers)).values()], [
-    back,
-    back,
-    back,
-  ]);
+  assertEquals(
+    [...(await passFor(clock, answers)).values()],
+    [back, back, back],
+  );
 });
 
 Deno.test("questions do not pile up at hosts that answer only after an outage", async () => {

@@ -55,10 +55,11 @@ class Pair {
     await node.join("memory://a", "memory://b");
     const counts = node.use(
       "counts",
-      internalObjects(Count, {
-        registers: this.registers,
-        ...storage ? { storage } : {},
-      }, {}),
+      internalObjects(
+        Count,
+        { registers: this.registers, ...storage ? { storage } : {} },
+        {},
+      ),
     );
     return {
       node,

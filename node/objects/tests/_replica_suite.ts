@@ -289,9 +289,14 @@ const FACTS: Readonly<Record<string, (owners: Owners) => Promise<void>>> = {
     const keys = Array.from({ length: 450 }, (_, i) => `a${1_000 + i}`);
     await one.write(
       [...keys, "b"].map((key, i) =>
-        changeOf(FIRST, key, [0, 0], i + 1, { da: "" }, {
-          alarm: 1_000 - (i >> 1),
-        })
+        changeOf(
+          FIRST,
+          key,
+          [0, 0],
+          i + 1,
+          { da: "" },
+          { alarm: 1_000 - (i >> 1) },
+        )
       ),
     );
     const listed = await all((last?: readonly [string, unknown]) =>
@@ -302,10 +307,11 @@ const FACTS: Readonly<Record<string, (owners: Owners) => Promise<void>>> = {
       one.alarms(FIRST, last ?? null, 990)
     );
     assertEquals(alarms.length, 431);
-    assertEquals(alarms.slice(0, 3), [["b", 775], ["a1448", 776], [
-      "a1449",
-      776,
-    ]]);
+    assertEquals(alarms.slice(0, 3), [
+      ["b", 775],
+      ["a1448", 776],
+      ["a1449", 776],
+    ]);
   },
   async "gives the results of an emptied key to the next owner"([one, two]) {
     await write(one, changeOf(FIRST, "k", [0, 0], 1, { da: "100" }));
@@ -319,12 +325,18 @@ const FACTS: Readonly<Record<string, (owners: Owners) => Promise<void>>> = {
   async "finds each key with results, also among many without"([one, two]) {
     const keys = Array.from({ length: 900 }, (_, i) => `k\0${1_000 + i}`);
     const hasResult = (i: number): boolean => i < 2 || i > 600;
-    await one.write(keys.map((key, i) =>
-      changeOf(FIRST, key, [0, 0], i + 1, {
-        ...i > 0 && { dr: "" },
-        ...hasResult(i) && { r0: "", r1: "" },
-      }, { size: i })
-    ));
+    await one.write(
+      keys.map((key, i) =>
+        changeOf(
+          FIRST,
+          key,
+          [0, 0],
+          i + 1,
+          { ...i > 0 && { dr: "" }, ...hasResult(i) && { r0: "", r1: "" } },
+          { size: i },
+        )
+      ),
+    );
     await two.seal(SECOND, true);
     const found: string[] = [];
     for (let after: string | null = ""; after !== null;) {

@@ -39,11 +39,14 @@ for (const hasRun of [false, true]) {
       await passFor(clock, assertRejects(call, TimeoutError, CAUSE));
       return Math.round((clock.now() - begun) / 1_000);
     };
-    assertEquals([
-      await secondsOf(() => counts.get("a").add()),
-      await secondsOf(() => Array.fromAsync(counts.keys())),
-      await secondsOf(() => counts.get("a").add()),
-    ], [30, 30, 3]);
+    assertEquals(
+      [
+        await secondsOf(() => counts.get("a").add()),
+        await secondsOf(() => Array.fromAsync(counts.keys())),
+        await secondsOf(() => counts.get("a").add()),
+      ],
+      [30, 30, 3],
+    );
     await start("next", Count);
     assertEquals(await passFor(clock, counts.get("a").add()), 1);
   });

@@ -132,11 +132,11 @@ Deno.test("a hook that outlasts the timeout is a warning, and a failure if the n
 });
 
 for (
-  const [doneOnReturn, end, expected] of [[false, "returns", 2], [
-    true,
-    "returns",
-    1,
-  ], [true, "throws", 2]] as const
+  const [doneOnReturn, end, expected] of [
+    [false, "returns", 2],
+    [true, "returns", 1],
+    [true, "throws", 2],
+  ] as const
 ) {
   Deno.test(`with doneOnReturn: ${doneOnReturn}, an alarm that ${end} in a shutdown runs ${expected === 1 ? "once" : "again"}`, async () => {
     await using world = virtualWorld();

@@ -223,10 +223,10 @@ Deno.test("an object whose onIdle takes long keeps no others in memory", async (
   await cluster.wait(Promise.resolve(cluster.reply("other", "read")));
   owner.clean(clock.now());
   await pass(clock, 100);
-  assertEquals([owner.alarmOf("lobby"), owner.alarmOf("other")], [
-    0,
-    undefined,
-  ]);
+  assertEquals(
+    [owner.alarmOf("lobby"), owner.alarmOf("other")],
+    [0, undefined],
+  );
   released.resolve();
   await pass(clock, 100);
   await cluster.forget();

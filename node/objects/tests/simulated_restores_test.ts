@@ -40,11 +40,15 @@ testSeeds(
   "each object continues from its newest copy, also if that server starts late or nobody calls the object",
   4,
   (seed) =>
-    runNewestCopies(seed, { internalObjects, KeyedObject }, {
-      ids: seed % 2 === 1 ? VOTERS : FIVE,
-      delay: [0, 3_000, 25_000][seed % 3] ?? 0,
-      hasTraffic: seed % 4 < 2,
-    }),
+    runNewestCopies(
+      seed,
+      { internalObjects, KeyedObject },
+      {
+        ids: seed % 2 === 1 ? VOTERS : FIVE,
+        delay: [0, 3_000, 25_000][seed % 3] ?? 0,
+        hasTraffic: seed % 4 < 2,
+      },
+    ),
 );
 
 for (

@@ -14,11 +14,10 @@ Deno.test("KeyMap distinguishes keys with digits and zeros, and returns them unc
   assertEquals([...values], KEYS.map((key, i): [string, number] => [key, i]));
   KEYS.forEach((key, i) => assertEquals(values.get(key), i));
   for (const key of KEYS) assert(values.has(key) && values.delete(key));
-  assertEquals([values.size, values.get("0"), values.has("0")], [
-    0,
-    undefined,
-    false,
-  ]);
+  assertEquals(
+    [values.size, values.get("0"), values.has("0")],
+    [0, undefined, false],
+  );
 });
 
 Deno.test("map() and set() stay fast with keys that collide in a plain Map", async () => {

@@ -75,10 +75,10 @@ Deno.test("map() deletes an entry on all nodes when its ttl is over", async () =
   for (const { sessions } of [a, b]) assertEquals(sessions.size, 3);
   await pass(clock, 10);
   for (const { sessions } of [a, b]) {
-    assertEquals([sessions.get("ann"), sessions.has("bob")], [
-      undefined,
-      false,
-    ]);
+    assertEquals(
+      [sessions.get("ann"), sessions.has("bob")],
+      [undefined, false],
+    );
     assertEquals([...sessions.entries()], [["eve", "1"]]);
     assertEquals([...sessions.entries({ prefix: "" })], [["eve", "1"]]);
     assertEquals([...sessions.keys()], ["eve"]);

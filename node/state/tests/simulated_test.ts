@@ -189,60 +189,71 @@ interface Web {
   readonly kv: ReplicatedMap<string>;
 }
 
-simulated<Web>('a write at "members" is read on every node from then on', {
-  start({ createNode, storage }) {
-    const node = createNode();
-    const kv = node.use("kv", map<string>({ storage, durability: "members" }));
-    return { node, kv };
+simulated<Web>(
+  'a write at "members" is read on every node from then on',
+  {
+    start({ createNode, storage }) {
+      const node = createNode();
+      const kv = node.use(
+        "kv",
+        map<string>({ storage, durability: "members" }),
+      );
+      return { node, kv };
+    },
+    write: ({ kv }, key, value) => kv.set(key, value),
+    async read({ kv, node }, key) {
+      // A node that has just started knows what its disk had.
+      await node.ready({ members: 1 });
+      if (kv.isStale) await kv.sync();
+      return kv.get(key);
+    },
+    version: ({ kv }, key) => kv.version(key),
+    hash: ({ kv }) => kv.hash(),
+    check(history) {
+      checkHistory(history);
+      // As if a single client went from node to node.
+      readYourWrites(history.map((one) => ({ ...one, session: "one" })));
+    },
   },
-  write: ({ kv }, key, value) => kv.set(key, value),
-  async read({ kv, node }, key) {
-    // A node that has just started knows what its disk had.
-    await node.ready({ members: 1 });
-    if (kv.isStale) await kv.sync();
-    return kv.get(key);
-  },
-  version: ({ kv }, key) => kv.version(key),
-  hash: ({ kv }) => kv.hash(),
-  check(history) {
-    checkHistory(history);
-    // As if a single client went from node to node.
-    readYourWrites(history.map((one) => ({ ...one, session: "one" })));
-  },
-}, { troubles: ["crash"] });
+  { troubles: ["crash"] },
+);
 
 const LIMIT = 5;
 
-simulated<BoundedCounters>("boundedCounters() never sell more than there is", {
-  start: ({ createNode, ids, storage }) =>
-    createNode().use(
-      "tickets",
-      boundedCounters({ storage, limit: LIMIT, replicas: ids }),
-    ),
-  async write(tickets, key) {
-    if (!await tickets.take(key)) throw new WriteError("closed", "sold out");
-  },
-  read: () => undefined,
-  hash: (tickets) => tickets.hash(),
-  check(history, stores) {
-    const writes = history.filter(({ kind }) => kind === "write");
-    for (const key of new Set(writes.map(({ key }) => key))) {
-      const asked = writes.filter((one) => one.key === key);
-      const sold = asked.filter(({ outcome }) => outcome === "ok").length;
-      const failed = asked.filter(({ outcome }) => outcome === "fail").length;
-      assert(sold <= LIMIT, `${sold} of ${key} are sold`);
-      for (const [id, tickets] of stores) {
-        const left = tickets.get(key);
-        const isRight = left >= 0 && left <= LIMIT - sold &&
-          left >= LIMIT - (asked.length - failed);
-        assert(
-          isRight,
-          `${left} of ${key} are left on ${id}, ${sold} are sold`,
-        );
+simulated<BoundedCounters>(
+  "boundedCounters() never sell more than there is",
+  {
+    start: ({ createNode, ids, storage }) =>
+      createNode().use(
+        "tickets",
+        boundedCounters({ storage, limit: LIMIT, replicas: ids }),
+      ),
+    async write(tickets, key) {
+      if (!await tickets.take(key)) throw new WriteError("closed", "sold out");
+    },
+    read: () => undefined,
+    hash: (tickets) => tickets.hash(),
+    check(history, stores) {
+      const writes = history.filter(({ kind }) => kind === "write");
+      for (const key of new Set(writes.map(({ key }) => key))) {
+        const asked = writes.filter((one) => one.key === key);
+        const sold = asked.filter(({ outcome }) => outcome === "ok").length;
+        const failed = asked.filter(({ outcome }) => outcome === "fail").length;
+        assert(sold <= LIMIT, `${sold} of ${key} are sold`);
+        for (const [id, tickets] of stores) {
+          const left = tickets.get(key);
+          const isRight = left >= 0 && left <= LIMIT - sold &&
+            left >= LIMIT - (asked.length - failed);
+          assert(
+            isRight,
+            `${left} of ${key} are left on ${id}, ${sold} are sold`,
+          );
+        }
       }
-    }
+    },
   },
-}, { keys: 3 });
+  { keys: 3 },
+);
 
 interface Chat {
   readonly chat: ReplicatedLog<string>;

@@ -399,10 +399,11 @@ Deno.test("map() from an old backup fetches later writes, and restores no delete
     ...options,
   });
   await passFor(clock, again.cart.sync());
-  const expected: [string, unknown][] = [["changed", 2], ["kept", 1], [
-    "own",
-    "after the backup",
-  ]];
+  const expected: [string, unknown][] = [
+    ["changed", 2],
+    ["kept", 1],
+    ["own", "after the backup"],
+  ];
   assertEquals([...again.cart.entries()].sort(), expected);
   await passFor(clock, again.cart.set("new", 3));
   // Another node may start from the same backup.

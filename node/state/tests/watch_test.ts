@@ -172,10 +172,12 @@ Deno.test("map().watch() of a key or prefix reports the entries first, and then 
   });
   kv.watch((change) => seen.push(["key", change.value]), { key: "b1" });
   const missing = kv.watch(() => seen.push("missing"), { key: "c" });
-  assertEquals(seen, [["b", "b1", 1], ["b", "b10", 1], ["b", "b2", 1], [
-    "key",
-    1,
-  ]]);
+  assertEquals(seen, [
+    ["b", "b1", 1],
+    ["b", "b10", 1],
+    ["b", "b2", 1],
+    ["key", 1],
+  ]);
   seen.length = 0;
   kv.set("a", 2);
   kv.set("b1", 2);

@@ -19,10 +19,14 @@ export const twins: Twins = async (isCorrect, simulate) => {
         sim,
         6,
         (id) =>
-          sim.request(`top-up ${id}`, (app) =>
-            app.wallets.get("a", isCorrect ? { idempotencyKey: id } : {}).topUp(
-              10,
-            )),
+          sim.request(
+            `top-up ${id}`,
+            (app) =>
+              app.wallets.get("a", isCorrect ? { idempotencyKey: id } : {})
+                .topUp(
+                  10,
+                ),
+          ),
       ),
     async check(app) {
       const cents = await app.wallets.get("a").balance();

@@ -134,9 +134,8 @@ export class Troubles {
     return new Map(nodes.flatMap(({ id, view }) => {
       if (!view) return [];
       const current = view.counters;
-      const old = minute.find((one) =>
-        one.counters.has(id)
-      )?.counters.get(id) ?? current;
+      const old =
+        minute.find((one) => one.counters.has(id))?.counters.get(id) ?? current;
       const rising = TROUBLES.flatMap(([name]) => {
         if (view.hasOnlyBuiltIn && SYMPTOMS[name] === "loss") return [];
         const rise = (current[name] ?? 0) - (old[name] ?? 0);

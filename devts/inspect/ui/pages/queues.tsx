@@ -142,8 +142,7 @@ export function JobPage({ route }: { route: Route }): VNode {
               <Table
                 items={job.failures.toReversed()}
                 columns={{
-                  attempt: ([attempt]) =>
-                    `#${attempt}`,
+                  attempt: ([attempt]) => `#${attempt}`,
                   ended: ([, ended]) => <When at={ended} />,
                   error: ([, , error]) => <Failure text={error} />,
                 }}

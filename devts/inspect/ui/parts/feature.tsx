@@ -87,8 +87,7 @@ function StuckItems({ route: { page, name } }: { route: Route }): VNode {
             page === "objects"
               ? <a href={hrefOf(page, name, key)}>{key}</a>
               : key,
-          to: ({ target }) =>
-            target,
+          to: ({ target }) => target,
           error: ({ error }) => <Failure text={error} />,
           "": ({ id }) => <StuckActions id={id} />,
         }}

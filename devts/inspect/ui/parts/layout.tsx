@@ -92,8 +92,9 @@ export function Table<T>(
     <table class="items">
       <thead>
         <tr>
-          {shown.map(({ head, look }) => <th key={head} class={look}>{head}
-          </th>)}
+          {shown.map(({ head, look }) => (
+            <th key={head} class={look}>{head}</th>
+          ))}
         </tr>
       </thead>
       <tbody>

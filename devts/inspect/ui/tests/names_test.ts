@@ -15,10 +15,11 @@ function names(...nodes: Partial<KnownNode>[]): string[] {
 Deno.test("a name has the role and the host, and without a web tier all are servers", () => {
   const worker = { role: "worker", host: "app-3" } as const;
   assertEquals(
-    names(worker, { role: "web", host: "webb" }, {
-      role: "web",
-      host: "web.1",
-    }),
+    names(
+      worker,
+      { role: "web", host: "webb" },
+      { role: "web", host: "web.1" },
+    ),
     ["worker@app-3", "web@webb", "web.1"],
   );
   assertEquals(names(worker), ["server@app-3"]);

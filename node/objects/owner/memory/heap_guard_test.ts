@@ -8,30 +8,25 @@ const COURSES: Record<
 > = {
   "a tight but steady heap evicts nothing": [[10, 82, 84, 83, 85, 84], []],
   "nor does one that grows fast, and has room": [[10, 40, 75, 76], []],
-  "evictions that free memory go on, and begin earlier": [[
-    60,
-    72,
-    84,
-    60,
-    70,
-    77,
-  ], [84, 77]],
+  "evictions that free memory go on, and begin earlier": [
+    [60, 72, 84, 60, 70, 77],
+    [84, 77],
+  ],
   "an eviction that frees nothing is the last": [[91, 91, 92, 91, 92], [91]],
   "unless the heap grows further": [[91, 91, 92, 94], [91, 94]],
   "a large drop is a success": [[60, 72, 88, 72, 76, 80], [88, 80]],
   "but later peaks evict nothing": [[60, 72, 88, 60, 77, 60, 85, 60], [88]],
   "the end of a peak is no success": [[83, 92, 83, 83, 92, 83], [92]],
-  "an eviction may show only in the second collection": [[88, 91, 94, 60], [
-    91,
-  ]],
+  "an eviction may show only in the second collection": [
+    [88, 91, 94, 60],
+    [91],
+  ],
   "growth that uses up the pages evicts": [[47, 68, 75], [75], [61, 89, 97]],
-  "and earlier the next time": [[41, 56, 70, 50, 65], [70, 65], [
-    57,
-    79,
-    98,
-    79,
-    91,
-  ]],
+  "and earlier the next time": [
+    [41, 56, 70, 50, 65],
+    [70, 65],
+    [57, 79, 98, 79, 91],
+  ],
   "pages full of garbage evict nothing": [[46, 54, 59], [], [61, 75, 95]],
   "nor those of a steady heap": [[76, 78, 79, 80], [], [98, 99, 99, 99]],
   "nor a single jump of the pages": [[71, 74, 77], [], [93, 87, 97]],
