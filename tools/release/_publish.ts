@@ -2,6 +2,7 @@
 import { assertEquals } from "@std/assert";
 import { fileURLToPath } from "node:url";
 import { publishedMembers, readMember, ROOT } from "../members.ts";
+import { publish } from "./publish.ts";
 import type { Registry, Release } from "./registry.ts";
 
 const decoder = new TextDecoder();
@@ -43,15 +44,17 @@ export async function publishCheckout(
   const members = await publishedMembers();
   // `published_test.ts` checks their types, with a program outside the checkout.
   const args = [
-    "publish",
     "--token=none",
     "--allow-dirty",
     "--no-provenance",
     "--no-check",
   ];
-  await Promise.all(
-    members.map(({ folder }) => deno(args, folder, { JSR_URL: jsr.url })),
-  );
+  // One after the other: the first call of `npx` installs the publisher.
+  for (const { folder: cwd } of members) {
+    const env = { JSR_URL: jsr.url, NO_COLOR: "1" };
+    const { code, stderr } = await publish(args, { cwd, env });
+    assertEquals(code, 0, decoder.decode(stderr));
+  }
   return members.flatMap(({ name }) => jsr.releases.get(name) ?? []);
 }
 
