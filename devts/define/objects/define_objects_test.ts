@@ -83,6 +83,19 @@ testDefined(
   },
 );
 
+testDefined("a method can be passed as a callback", async ({ start }) => {
+  class Cart extends DefinedObject {
+    format(item: number): string {
+      return `#${item}`;
+    }
+    show(): string[] {
+      return [1, 2].map(this.format);
+    }
+  }
+  const { app } = await start({ carts: define.objects("carts", Cart) });
+  assertEquals(await app.carts.get("a").show(), ["#1", "#2"]);
+});
+
 testDefined(
   "a throw undoes onIdle, and the eviction aborts the signal",
   async ({ start }) => {

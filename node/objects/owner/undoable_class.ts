@@ -31,8 +31,9 @@ function subclassOf(Class: AnyClass): AnyClass {
 function undoable(Class: AnyClass, name: string): PropertyDescriptor {
   return {
     writable: true,
-    value(this: KeyedObject, ...args: unknown[]): unknown {
-      const { store } = this;
+    value(this: KeyedObject | undefined, ...args: unknown[]): unknown {
+      // A callback, as in `rows.map(this.format)`, has no `this`.
+      const store = this?.store;
       const run = (): unknown =>
         Reflect.apply(Class.prototype[name], this, args);
       // An instance that was replaced has a store that changes nothing.
