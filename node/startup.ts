@@ -90,6 +90,10 @@ export class Startup {
         waitsFor = () => "its entry nodes";
         const entries = this.#entryNodes(join);
         await network.join(entries);
+        // A database knows its old servers itself.
+        if (node.isLinkedByRouter && node.storage && !storage) {
+          await oldNodes.listen();
+        }
         if (oldNodes.holdsStart) await oldNodes.beforeStart();
         if (storage) waitsFor = () => storage.waitsFor;
         await storage?.discover();

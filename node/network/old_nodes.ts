@@ -7,7 +7,8 @@
  * - A starting node that meets an old one waits until that has stopped. Meanwhile its refusals are temporary, so
  *   that old nodes can still restart.
  * - A running node refuses an old one for good, which fails the start of that one. A starting node that is linked to a
- *   running one does not wait.
+ *   running one does not wait. A router that opens its own links does not say which nodes have started, so there it
+ *   waits anyway.
  *
  * An old release cannot open an upgraded file. So that the operator can still go back, such an upgrade waits until
  * this node has looked for old nodes, and has met none for a while.
@@ -88,20 +89,22 @@ export class OldNodes {
     proven: Proven | undefined,
     role: "dialer" | "acceptor",
   ): Refusal | null {
-    // Guests and commands own nothing.
-    const isServer = proven?.rights === undefined && !isCommandId(peer.id);
+    // Guests own nothing.
+    const isGuest = proven?.rights !== undefined;
     if (isCompatible(peer.release)) {
       this.#meetings.delete(peer.id);
-      this.#hasMetRunning ||= isServer && !peer.isStarting;
+      this.#hasMetRunning ||= !isGuest && !isCommandId(peer.id) &&
+        !peer.isStarting;
       return null;
     }
-    if (isServer) this.met(peer.id, peer.addresses);
+    if (!isGuest) this.met(peer.id, peer.addresses);
     const isFinal = role === "acceptor" && !this.isStarting;
     return { code: isFinal ? "version" : "busy", detail: tooOld([peer.id]) };
   }
 
-  /** Notes that an old node runs. */
+  /** Notes that an old node runs, unless it is a command, which owns nothing. */
   met(id: NodeId, addresses: readonly Address[] = []): void {
+    if (isCommandId(id)) return;
     const { clock, diagnostics } = this.#options;
     const { running } = this;
     if (!running.includes(id)) {
@@ -119,6 +122,13 @@ export class OldNodes {
     } finally {
       if (--this.#searches === 0) this.#searchedAt = this.#options.clock.now();
     }
+  }
+
+  /** Gives a router without a handshake the time to hear old nodes. Rejects if this node closes first. */
+  listen(): Promise<void> {
+    const { clock } = this.#options;
+    const end = clock.now() + SETTLE;
+    return this.#until(() => clock.now() >= end);
   }
 
   /** `true` if a start has to wait. */

@@ -2,6 +2,7 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import type { Protocol } from "@devts/protocol";
 import { VirtualNetwork } from "@devts/routing/testing";
+import { RELEASE } from "../behaviours/releases.ts";
 import { internalsOf } from "../behaviours/scope_internals.ts";
 import { ClosedError, JoinError } from "../errors.ts";
 import { Node, nodeReport } from "../node.ts";
@@ -170,4 +171,16 @@ Deno.test("a node that waits can drain and close", async () => {
     await world.clock.pass(MINUTE);
     await world.clock.settle(Promise.all([node[end](), ...waits]), 1_000);
   }
+});
+
+Deno.test("a feature can ask which release a member runs", async () => {
+  const world = new World();
+  const nodes = [await world.run("a"), await world.run("b", "a")];
+  await world.clock.pass(1_000);
+  const releases = nodes[0]?.use(
+    "asks",
+    (scope) => ["b", "c"].map((id) => internalsOf(scope).node.releaseOf(id)),
+  );
+  assertEquals([...releases ?? []], [RELEASE, null]);
+  for (const node of nodes) await world.clock.settle(node.close(), 5_000);
 });

@@ -20,6 +20,8 @@ export interface Settings {
   /** The URL of the database, or the path of a file. */
   readonly place: string;
   readonly voters?: readonly string[];
+  /** The URL of a NATS server, which then replaces the cluster port. */
+  readonly nats?: string;
   readonly listen?: string;
   readonly join?: readonly string[];
   readonly postgres?: { readonly callOnly?: true; readonly relay?: true };
@@ -37,6 +39,12 @@ const node = createNode({
     ? postgres(place, rest.postgres)
     : sqlite(place),
   ...voters && { voters },
+  ...rest.nats && {
+    router: (await import("@devts/devts/routing/nats")).natsRouter({
+      cluster,
+      servers: rest.nats,
+    }),
+  },
 });
 
 async function work(kind: string, name: string): Promise<string> {

@@ -3,8 +3,8 @@ import { DatabaseSync } from "node:sqlite";
 import { assert, assertEquals, assertRejects } from "@std/assert";
 // @ts-types="@types/pg"
 import pg from "pg";
+import { run } from "../../devts/cli/_run.ts";
 import { Postgres, POSTGRES_BIN, sql } from "../../devts/postgres/_server.ts";
-import { grantSql, migrationSql } from "../../devts/postgres/schema.ts";
 import { eventually } from "../../node/tests/_support.ts";
 import { NatsServer, SERVER } from "../../routing/nats/_nats_server.ts";
 import { OLD, type Server, Site } from "../harness/_upgrade_servers.ts";
@@ -158,6 +158,20 @@ Deno.test({
   }
 });
 
+Deno.test({
+  name: `with NATS, a server with a new file waits for one of ${PREVIOUS}`,
+  ignore: OLD === null || !SERVER,
+}, async () => {
+  await using nats = await NatsServer.start();
+  await using site = new Site(["a"]);
+  const old = await site.spawn("old", "a", { nats: nats.url }).started();
+  const server = site.spawn("new", "b", { nats: nats.url });
+  await server.logs('the old nodes to stop: "a"');
+  await assertStarting(server);
+  await old.stop();
+  await server.started();
+});
+
 Deno.test(
   `on PostgreSQL, new servers wait for each node of ${PREVIOUS}, and then refuse them`,
   ON_POSTGRES,
@@ -193,8 +207,8 @@ Deno.test(
         await assertStarting(server, limited);
         await limited.stop();
         await assertRejects(
-          () =>
-            sql(url, `${migrationSql("devts")}; ${grantSql("devts", "app")}`),
+          async () =>
+            await sql(url, (await run("schema", "--role", "app")).out),
           Error,
           names,
         );
@@ -261,7 +275,7 @@ Deno.test(
     await first.stop();
     const admin = site.adopt(new pg.Client(url), (client) => client.end());
     await admin.connect();
-    await admin.query(`begin; ${migrationSql("devts")}`);
+    await admin.query(`begin; ${(await run("schema")).out}`);
     const late = site.spawn("old", "late");
     // It has found version 6.
     await eventually(async () =>
