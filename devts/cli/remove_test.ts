@@ -1,7 +1,7 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import { createNode } from "@devts/devts";
 import { memoryRegisters } from "@devts/node/coordination";
-import { singleObject } from "@devts/node/objects/factories/internal";
+import { internalObject } from "@devts/node/objects/factories/internal";
 import { KeyedObject } from "@devts/node/objects";
 import { memoryStorage } from "@devts/node/storage";
 import { run } from "./_run.ts";
@@ -28,11 +28,13 @@ Deno.test("`remove` moves the only replica away from a server, and refuses the l
     id: "bob",
     logLevel: "none",
   });
-  await ada.use("notes", singleObject(Note, options())).get("a").write("kept");
+  await ada.use("notes", internalObject(Note, options())).get("a").write(
+    "kept",
+  );
   const address = await bob.listen("tcp://127.0.0.1:0");
   await ada.listen("tcp://127.0.0.1:0");
   await ada.join(address);
-  const notes = bob.use("notes", singleObject(Note, options()));
+  const notes = bob.use("notes", internalObject(Note, options()));
   await notes.ready;
   const remove = (id: string) =>
     run("remove", id, "--join", address, "--cluster", "shop", "--json");

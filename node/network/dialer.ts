@@ -478,20 +478,12 @@ function isMisplaced(result: DialResult): boolean {
     !(error instanceof RefrainedError);
 }
 
-/**
- * Who is at the address of a node: that node; one that this node does not trust; or nobody or another node, so that
- * the address is `vacant`.
- */
-export type KnockResult = "linked" | "unproven" | "vacant" | "unknown";
-
-/** Returns what a dial has shown of an address. */
-export function knockResult(result: DialResult): KnockResult {
-  if (result.type === "linked") return "linked";
-  if (result.type !== "failed") {
-    return isMisplaced(result) ? "vacant" : "unknown";
-  }
-  if (isUnproven(result.error)) return "unproven";
-  return isRefused(result.error) ? "vacant" : "unknown";
+/** Returns true if a dial has shown that nobody, or another node, is at an address. */
+export function isVacant(result: DialResult): boolean {
+  if (result.type === "linked") return false;
+  return result.type === "failed"
+    ? isRefused(result.error)
+    : isMisplaced(result);
 }
 
 /** Describes how a dial ended. */

@@ -40,7 +40,7 @@ import type { NodeParts } from "../types.ts";
 import { PeerHistory } from "./peer_history.ts";
 import { type AddressScope, scopeOfRemote } from "./address.ts";
 import { Bootstrap, candidatesOf } from "./bootstrap.ts";
-import { Dialer, type KnockResult, knockResult, resultText } from "./dialer.ts";
+import { Dialer, isVacant, resultText } from "./dialer.ts";
 import { Explainer } from "./explain.ts";
 import { Framer } from "../wire/framer.ts";
 import { GuestFilter } from "./guests.ts";
@@ -363,9 +363,9 @@ export class Network {
     return result.type === "linked" ? null : resultText(result);
   }
 
-  /** Dials a node once, and says who is at the address. */
-  async knock(id: NodeId, address: Address): Promise<KnockResult> {
-    return knockResult(
+  /** Dials a node once. Resolves to true if nobody, or another node, is at the address. */
+  async isVacant(id: NodeId, address: Address): Promise<boolean> {
+    return isVacant(
       await this.#dialer.dial(address, { expect: id, isProbe: true }),
     );
   }

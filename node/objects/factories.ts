@@ -4,9 +4,4 @@
  *
  * @module
  */
-export {
-  internalObject,
-  internalObjects,
-  secretObjects,
-  singleObject,
-} from "./objects.ts";
+export { internalObject, internalObjects, secretObjects } from "./objects.ts";

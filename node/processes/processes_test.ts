@@ -348,7 +348,7 @@ const RULES: Readonly<Record<string, readonly [Check, ...Fault]>> = {
         await world.assertAfter(30_000, b, a, false);
       },
       "roster_exits.ts",
-      'answer === "vacant"',
+      "answers.every(Boolean)",
       "true",
     ],
   "one that replaces its connections after a pause gets time for a heartbeat": [

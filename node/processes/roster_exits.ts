@@ -151,9 +151,11 @@ export class RosterExits {
     followed.port = "dialled";
     if (addresses.length === 0 || this.#node.isLinkedByRouter) return;
     const answers = await Promise.all(
-      addresses.slice(0, MAX_ADDRESSES).map((one) => this.#node.knock(id, one)),
+      addresses.slice(0, MAX_ADDRESSES).map((one) =>
+        this.#node.isVacant(id, one)
+      ),
     );
-    const isClosed = answers.every((answer) => answer === "vacant");
+    const isClosed = answers.every(Boolean);
     if (!isClosed || followed.port !== "dialled") return;
     followed.port = "closed";
     if (!this.#scope.signal.aborted) this.#check();

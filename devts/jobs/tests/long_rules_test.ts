@@ -2,7 +2,7 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import type { Scope } from "@devts/node";
 import { KeyedObject } from "@devts/node/objects";
-import { singleObject } from "@devts/node/objects/factories/internal";
+import { internalObject } from "@devts/node/objects/factories/internal";
 import type { Mutation } from "../../../tests/harness/_mutant.ts";
 import type { jobsWith } from "../jobs.ts";
 import type { Sizes } from "../owner/sizes.ts";
@@ -435,7 +435,7 @@ const RULES: Readonly<
       const caller = await cluster.startWith(
         true,
         (scope: Scope) =>
-          scope.use("jobs", singleObject(Careless, {}, scope.name)),
+          scope.use("jobs", internalObject(Careless, {}, scope.name)),
       );
       await assertRejects(() =>
         wait(caller.feature.get("queue").addBatches([[job], [{ id: "bad" }]]))

@@ -2,7 +2,7 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import type { Scope } from "@devts/node";
 import { KeyedObject, type Remote } from "@devts/node/objects";
-import { singleObject } from "@devts/node/objects/factories/internal";
+import { internalObject } from "@devts/node/objects/factories/internal";
 import type { Mutation } from "../../../tests/harness/_mutant.ts";
 import { jobsWith } from "../jobs.ts";
 import { tasksIn } from "../groups.ts";
@@ -79,7 +79,7 @@ async function start(
       const { feature } = await cluster.startWith(
         true,
         (scope: Scope) =>
-          scope.use("jobs", singleObject(Careless, {}, scope.name)),
+          scope.use("jobs", internalObject(Careless, {}, scope.name)),
       );
       return { owner: feature.get("queue") };
     },

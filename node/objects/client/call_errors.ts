@@ -73,7 +73,7 @@ interface Situation {
   readonly id: string;
   /** Why this node cannot be a host. */
   readonly failure: string | null;
-  /** The cause, if it is an old node, or if the database is the cause or shows it. */
+  /** The cause, if the database is the cause or shows it. */
   readonly known: string | null;
   /** `true` if the class belongs to devts, so that the application cannot pass options to its calls. */
   readonly isOwnClass: boolean;

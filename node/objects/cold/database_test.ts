@@ -7,7 +7,7 @@ import { Node } from "../../node.ts";
 import { simulatedParts } from "../../testing.ts";
 import { Log } from "../../tests/_support.ts";
 import { KeyedObject } from "../api/keyed_object.ts";
-import { singleObject } from "../objects.ts";
+import { internalObject } from "../objects.ts";
 import { builtIn } from "../built_in/traits.ts";
 import type { Objects, Remote } from "../api/types.ts";
 import { type Shelf, shelfOf } from "./_shelf.ts";
@@ -35,7 +35,7 @@ class World {
     });
     const shelves = node.use(
       "shelf",
-      singleObject(shelfOf({ KeyedObject, builtIn }), {}),
+      internalObject(shelfOf({ KeyedObject, builtIn }), {}),
     );
     await this.clock.settle(
       node.start({ listen: `virtual://${id}` }),

@@ -2,7 +2,7 @@
 import { assertEquals, assertMatch, fail } from "@std/assert";
 import { Disk } from "../../sim/disk.ts";
 import { KeyedObject } from "../api/keyed_object.ts";
-import { singleObject } from "../objects.ts";
+import { internalObject } from "../objects.ts";
 import { Servers, VOTERS } from "../tests/_servers.ts";
 import { builtIn } from "../built_in/traits.ts";
 import type { Objects, Remote } from "../api/types.ts";
@@ -20,7 +20,7 @@ class Shelves extends Servers {
     servers.create = (options, node) => {
       servers.#shelves.set(
         node.id,
-        node.use("shelf", singleObject(Class, options)),
+        node.use("shelf", internalObject(Class, options)),
       );
       return create(options, node);
     };

@@ -26,7 +26,7 @@ interface Features {
 }
 
 function featuresOf(
-  { KeyedObject, Inbox, internalObjects, singleObject, offerTarget }: Parts,
+  { KeyedObject, Inbox, internalObjects, internalObject, offerTarget }: Parts,
   scope: Scope,
   options: ObjectsOptions,
   isFull: () => boolean,
@@ -44,7 +44,7 @@ function featuresOf(
       return this.store.list(`item/${key}/`);
     }
   }
-  const list = scope.use("list", singleObject(List, options)).get("list");
+  const list = scope.use("list", internalObject(List, options)).get("list");
   offerTarget<Item>(scope, {
     maxBytes: 200,
     whyFull: () => "it is full",
