@@ -53,7 +53,7 @@ async function checkTotals(app: Sales): Promise<void> {
   for (
     const again of [
       () => app.orders.add("tea", { id: "x", replace: true }),
-      () => app.placed.consumer("fan").seek(1),
+      () => app.placed.consumer("fan").seek(1, { repeat: true }),
     ]
   ) {
     await again();

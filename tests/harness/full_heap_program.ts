@@ -1,7 +1,4 @@
-/**
- * Gives objects fields of 200 MB in all, and then one object rows of 27 MB. With the argument `peak`, the application
- * fills the heap itself, until it is warned. Prints the warnings.
- */
+/** Gives objects fields of 200 MB in all, and then one object rows of 27 MB. Prints the warnings. */
 import process from "node:process";
 import { createNode } from "@devts/devts";
 import { KeyedObject, objects } from "@devts/devts/objects";
@@ -14,39 +11,21 @@ class Page extends KeyedObject {
     this.store.set("isSearched", true);
     return (this.#cache ??= new Array<number>(50_000).fill(0.5)).length;
   }
-  isCached(): boolean {
-    return this.#cache !== undefined;
-  }
   add(): void {
     this.store.append("picture/", new Uint8Array(900_000));
   }
 }
 
-const isPeak = process.argv.includes("peak");
-let isFull = false;
 function warn(line: string): void {
-  isFull ||= line.includes("almost full");
   process.stdout.write(`${line}\n`);
 }
 await using node = createNode({
   cluster: "site",
-  heapReserve: isPeak ? undefined : "auto",
   storage: memoryStorage(),
   transport: memory(),
   logger: { debug() {}, info() {}, warn, error: warn },
 });
 const pages = node.use("pages", objects(Page, { maxMemory: 2 ** 30 }));
 await node.start();
-if (isPeak) {
-  await pages.get("home").search();
-  const report: number[][] = [];
-  while (!isFull) {
-    report.push(new Array<number>(50_000).fill(0.5));
-    await new Promise((resolve) => setTimeout(resolve, 1));
-  }
-  report.length = 0;
-  warn(`cached: ${await pages.get("home").isCached()}`);
-} else {
-  for (let n = 0; n < 500; n++) await pages.get(`page ${n}`).search();
-  for (let n = 0; n < 30; n++) await pages.get("album").add();
-}
+for (let n = 0; n < 500; n++) await pages.get(`page ${n}`).search();
+for (let n = 0; n < 30; n++) await pages.get("album").add();

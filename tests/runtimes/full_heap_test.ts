@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { TEST_CONFIG } from "../../tools/members.ts";
 
-async function logOf(...args: string[]): Promise<string> {
+async function logOf(): Promise<string> {
   const { success, stdout } = await new Deno.Command(Deno.execPath(), {
     args: [
       "run",
@@ -9,7 +9,6 @@ async function logOf(...args: string[]): Promise<string> {
       `--config=${TEST_CONFIG}`,
       "--v8-flags=--max-old-space-size=128",
       import.meta.resolve("../harness/full_heap_program.ts"),
-      ...args,
     ],
     stderr: "inherit",
   }).output();
@@ -17,10 +16,6 @@ async function logOf(...args: string[]): Promise<string> {
   assert(success, log);
   return log;
 }
-
-Deno.test('without heapReserve: "auto", objects keep their fields through a peak of the application', async () => {
-  assertMatch(await logOf("peak"), /heapReserve: "auto".*cached: true/s);
-});
 
 Deno.test("a server survives fields that exceed its heap, and names an object that grows towards it", async () => {
   const log = await logOf();

@@ -47,7 +47,7 @@ async function consumeFrom(
   position: number | "end",
   handler: (order: Order) => void,
 ): Promise<Consumer<Order>> {
-  await orders.consumer(name).seek(position);
+  await orders.consumer(name).seek(position, { repeat: true });
   const consumer = define.consumer(name, () => topic, handler);
   return mount(node, { consumer }, { work: true }).consumer;
 }
