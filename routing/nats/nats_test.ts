@@ -19,6 +19,7 @@ import { systemClock } from "../clock.ts";
 import type { ExplainingRouter } from "../explain.ts";
 import { incarnationAt, nextEpoch } from "../incarnation.ts";
 import { natsRouter, type NatsRouterOptions } from "./nats.ts";
+import { VERSION } from "./packets.ts";
 import {
   type Clock,
   type ConnectingRouter,
@@ -246,7 +247,7 @@ async function settle(from: Station, to: readonly Station[]): Promise<void> {
 
 /** Begins a packet of a node that does not exist. */
 function forged(type: number, incarnation = START): Writer {
-  return new Writer().u8(1).u8(type).u53(incarnation);
+  return new Writer().u8(VERSION).u8(type).u53(incarnation);
 }
 
 /** Returns the announcement of a node "ghost" with this number of broadcasts. */
