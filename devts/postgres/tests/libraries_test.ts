@@ -301,7 +301,6 @@ Deno.test({
 
     await test.step("the option pool takes only a pool of pg", async () => {
       const call = trial.job((once) =>
-        // @ts-expect-error It is no pool.
         once(kysely, () => {}, { pool: kysely })
       );
       await assertRejects(() => call.result, TypeError, "the option pool");
