@@ -39,7 +39,6 @@ export const FLAGS: readonly string[] = [
   "overwrite",
   "ignore-tables",
   "include-handled",
-  "include-orphans",
   "group-view",
   "yes",
 ];
@@ -107,7 +106,7 @@ export function readArguments(given: readonly string[]): Arguments {
   const names = [...OPTIONS.keys()];
   // The parser reads every value but "false" as true.
   const valued = given.find((arg) =>
-    /^--(freeze|overwrite|ignore-tables|include-handled|include-orphans|group-view|yes)=(?!(true|false)$)/
+    /^--(freeze|overwrite|ignore-tables|include-handled|group-view|yes)=(?!(true|false)$)/
       .test(arg)
   );
   if (valued) {

@@ -1,9 +1,7 @@
-/**
- * The `step` of a defined workflow. A wrong use fails the run: the `catch` of a compensation would otherwise take it for a
- * failed step, and hide it.
- */
+/** The `step` of a defined workflow: its functions get `env`, and its targets are definitions. */
 import { propertiesOf, quoted } from "@devts/node/internal";
-import type { Controls } from "../../workflows/run/context.ts";
+import { asStep } from "../../workflows/execution/calls.ts";
+import type { Misuse } from "../../workflows/run/context.ts";
 import type { Step } from "../../workflows/types.ts";
 import { withContext } from "../context.ts";
 import { Address, type Mount, type Send } from "../definition.ts";
@@ -14,11 +12,11 @@ import type { DefinedStep } from "./types.ts";
 export function definedStep<M>(
   mount: Mount,
   step: Step,
-  controls: Controls,
+  misuse: Misuse,
 ): DefinedStep<unknown, M> {
-  const shielded = methodsOf(mount, step.shielded, controls);
+  const shielded = methodsOf(mount, step.shielded, misuse);
   // The methods check their arguments, and the application names the types of their results.
-  return { ...methodsOf(mount, step, controls), shielded } as DefinedStep<
+  return { ...methodsOf(mount, step, misuse), shielded } as DefinedStep<
     unknown,
     M
   >;
@@ -27,28 +25,8 @@ export function definedStep<M>(
 function methodsOf(
   mount: Mount,
   step: Step["shielded"],
-  { race, now, random, fail }: Controls,
+  misuse: Misuse,
 ): Record<keyof DefinedStep["shielded"], unknown> {
-  /** A step rejects in a later task. If it threw at once, a loop that catches errors would block the process. */
-  const asStep =
-    <A extends unknown[]>(method: (...args: A) => unknown) =>
-    (...args: A): unknown => {
-      try {
-        return method(...args);
-      } catch (error) {
-        return fail(error);
-      }
-    };
-  const asValue =
-    <A extends unknown[]>(method: (...args: A) => unknown) =>
-    (...args: A): unknown => {
-      try {
-        return method(...args);
-      } catch (error) {
-        fail(error);
-        throw error;
-      }
-    };
   const withEnv = (work: unknown): unknown =>
     typeof work === "function"
       ? (context: object) =>
@@ -63,25 +41,20 @@ function methodsOf(
       (...all) => callStep(name, ...all),
     );
   return {
-    runId: step.runId,
-    do: asStep((name, ...rest) => doStep(name, ...rest.map(withEnv))),
+    ...step,
+    do: (name: unknown, ...rest: unknown[]) =>
+      doStep(name, ...rest.map(withEnv)),
     call(name: unknown, to: unknown, ...rest: unknown[]): unknown {
       if (!(to instanceof Address) || rest.length > 0) {
-        return asStep(call)(name, to, ...rest);
+        return asStep(misuse, call)(name, to, ...rest);
       }
-      return calleeOf(name, fail, (method) =>
+      return calleeOf(name, misuse, (method) =>
         // For an address, the translator returns an object that has every method.
-        asStep((...args) =>
-          (propertiesOf(call(name, to))[method] as Send)(...args)
+        asStep(
+          misuse,
+          (...args) => (propertiesOf(call(name, to))[method] as Send)(...args),
         ));
     },
-    sleep: asStep(step.sleep),
-    waitFor: asStep(step.waitFor),
-    race: asStep(race),
-    now: asValue(now),
-    random: asValue(random),
-    patched: asValue(step.patched),
-    progress: asValue(step.progress),
   };
 }
 
@@ -91,11 +64,11 @@ function methodsOf(
  */
 function calleeOf(
   name: unknown,
-  fail: Controls["fail"],
+  misuse: Misuse,
   methodOf: (method: string) => Send,
 ): object {
   const refuse = (why: string): Promise<never> =>
-    fail(
+    misuse(
       new TypeError(
         `Cannot use the step ${
           quoted(name)

@@ -1,11 +1,13 @@
 /** Public types of `define.workflow`. */
 import type {
   ChildRunOptions,
+  EarlyOptions,
   NoLabels,
+  RaceResult,
   RunLabelOptions,
   RunLabels,
   RunSearch,
-  StartOptions,
+  SendOptions,
   Step,
   StepContext,
   StepOptions,
@@ -23,21 +25,7 @@ import type {
   WithData,
 } from "../types.ts";
 
-/** Options of a message that is published to a run. */
-export interface EarlyOptions {
-  /**
-   * Allows the message to come before the start of its run. It then waits for up to `keep`.
-   *
-   * @default {false}
-   */
-  readonly early?: boolean;
-}
-
-/** Options of {@linkcode DefinedWorkflow.send}. */
-export interface SendOptions extends EarlyOptions {
-  /** Id of the message. A later one with the same name and id is dropped. */
-  readonly id?: string;
-}
+export type { EarlyOptions, SendOptions };
 
 /**
  * The handle of a defined workflow.
@@ -54,18 +42,6 @@ export interface SendOptions extends EarlyOptions {
  */
 export interface DefinedWorkflow<I, R, M, L = NoLabels>
   extends Omit<Workflow<I, R, M>, "send">, RunSearch<L> {
-  /**
-   * Starts a run, and resolves to its id when the start is committed. A second start with that id and an equal input
-   * does nothing.
-   *
-   * @example
-   * ```ts ignore
-   * await app.orders.start("tea", { id: "order-17" });
-   * ```
-   *
-   * @returns Rejects with a `RunConflictError` if a run with another input has the id.
-   */
-  start(input: I, options?: StartOptions): Promise<string>;
   /**
    * Stores a message for {@linkcode DefinedStep.waitFor}.
    *
@@ -84,18 +60,6 @@ export interface DefinedWorkflow<I, R, M, L = NoLabels>
     name: N,
     ...rest: WithData<M[N], SendOptions>
   ): Promise<boolean>;
-  /**
-   * Aborts the steps that run, cancels the children, and then rejects all open and later steps that are not shielded.
-   *
-   * @example
-   * ```ts ignore
-   * const id = await app.orders.start("tea");
-   * console.log(await app.orders.cancel(id)); // prints true
-   * ```
-   *
-   * @returns Resolves to false if the run has ended, still awaits its steps for an earlier call, or does not exist.
-   */
-  cancel(id: string): Promise<boolean>;
 }
 
 /** The messages that a run takes. */
@@ -161,7 +125,7 @@ export type Received<M, N> = N extends keyof M ? { readonly data: M[N] }
 
 /** The steps of a defined workflow. `M` has the data of each message by its name. */
 export interface DefinedStep<Env = unknown, M = NoMessages>
-  extends Pick<Step, "runId" | "patched" | "progress"> {
+  extends Pick<Step, "runId" | "patched" | "progress" | "now" | "random"> {
   /**
    * The only steps that begin after a `cancel`.
    *
@@ -242,38 +206,13 @@ export interface DefinedStep<Env = unknown, M = NoMessages>
    */
   race<Steps extends Record<string, StepPromise<unknown>>>(
     steps: Steps,
-  ): Promise<
-    {
-      [K in keyof Steps]: {
-        readonly name: `${K & (string | number)}`;
-        readonly value: Awaited<Steps[K]>;
-      };
-    }[keyof Steps]
-  >;
-  /**
-   * Returns the time at which the latest step has ended, or else the run has started, in ms since 1970. Each replay gets the same.
-   *
-   * @example
-   * ```ts ignore
-   * const deadline = new Date(step.now() + 86_400_000);
-   * ```
-   */
-  now(): number;
-  /**
-   * Returns a number from 0 up to 1, like `Math.random()`. Each replay gets the same. It is not fit for secrets.
-   *
-   * @example
-   * ```ts ignore
-   * await step.sleep("jitter", Math.round(step.random() * 50));
-   * ```
-   */
-  random(): number;
+  ): Promise<RaceResult<Steps>>;
 }
 
 /** The part of `define` for workflows. */
 export interface DefineWorkflow<Env> {
   /**
-   * Defines a workflow. Cancellation is permanent, and a wrong use of `step` fails the run, whatever the function catches.
+   * Defines a workflow: an async function that continues after crashes, deploys and long sleeps.
    *
    * @example
    * ```ts ignore

@@ -30,8 +30,8 @@ const performers = (lacksConsent: boolean): Record<ActionName, Perform> => ({
     "The job waits for a worker again.",
   async "jobs retry-all"({ inspector }, queue) {
     const ask = await inspector.queues.open(queue, BULK_TIMEOUT);
-    const { retried, skipped, note } = await retryJobs(ask, BULK_TIMEOUT);
-    return `Retried jobs: ${retried}.${skipped}${note && ` Warning: ${note}.`}`;
+    const { retried, skipped } = await retryJobs(ask, BULK_TIMEOUT);
+    return `Retried jobs: ${retried}.${skipped}`;
   },
   async "jobs remove"({ inspector }, queue, id) {
     const ask = await inspector.queues.open(queue, TIMEOUT);
