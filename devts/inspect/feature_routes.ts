@@ -160,7 +160,12 @@ export function changeOf(
           "workflows retry",
           [workflow, id],
           "There is no such failed or blocked run.",
-          () => workflows.ask("retry", { workflow, id, lacksConsent }, TIMEOUT),
+          () =>
+            workflows.ask(
+              "retry",
+              { workflow, id, restart: !lacksConsent },
+              TIMEOUT,
+            ),
         );
         return {};
       },

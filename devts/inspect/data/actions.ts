@@ -27,7 +27,7 @@ type Perform = (source: Source, ...args: string[]) => Promise<string | false>;
 const performers = (lacksConsent: boolean): Record<ActionName, Perform> => ({
   "jobs retry": async ({ inspector }, queue, id) =>
     await inspector.queues.retry(queue, id) &&
-    "The job waits for a worker again.",
+    "The job was retried.",
   async "jobs retry-all"({ inspector }, queue) {
     const ask = await inspector.queues.open(queue, BULK_TIMEOUT);
     const { retried, skipped } = await retryJobs(ask, BULK_TIMEOUT);
@@ -42,7 +42,7 @@ const performers = (lacksConsent: boolean): Record<ActionName, Perform> => ({
   "topics retry": changeLetters("retry", "Retried"),
   "topics discard": changeLetters("discard", "Discarded"),
   async "workflows retry"({ inspector }, workflow, id) {
-    const request = { workflow, id, lacksConsent };
+    const request = { workflow, id, restart: !lacksConsent };
     const retried = await inspector.workflows.ask("retry", request, TIMEOUT);
     return retried !== null &&
       `The run was retried${retried.note && `: ${retried.note}`}.`;

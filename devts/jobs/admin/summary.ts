@@ -25,8 +25,6 @@ export interface QueueSummary {
   readonly failed: readonly {
     readonly id: string;
     readonly error: string;
-    /** Is set while its run may still handle the failure. */
-    readonly isPending?: true;
   }[];
 }
 
@@ -48,7 +46,6 @@ export async function summarize(queue: AnyQueue): Promise<QueueSummary> {
       failed.push({
         id,
         error: error.slice(0, MAX_ERROR),
-        ...handling && { isPending: true },
       });
       if (failed.length === MAX_FAILED) break;
     }

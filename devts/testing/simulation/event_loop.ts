@@ -10,6 +10,7 @@ import timers, { setImmediate } from "node:timers";
 import { isGuardedRejection } from "@devts/node/internal";
 import type { Clock } from "@devts/routing";
 import type { VirtualClock } from "@devts/routing/testing";
+import { restoreMethods } from "../../workflows/execution/promise_methods.ts";
 
 /** Number of events in a batch. */
 const BATCH = 256;
@@ -141,6 +142,8 @@ export class EventLoop implements Disposable {
     return new Promise((resolve) =>
       setImmediate(() => {
         [this.#isInBatch, this.place] = [false, null];
+        // A process may have died between the turns of a run.
+        restoreMethods();
         resolve(steps);
       })
     );

@@ -38,20 +38,16 @@ export class Patches {
     return isRetired;
   }
 
-  /**
-   * Gives the first answer for a name, and takes its row out of `unasked`. Returns the row to store, if there is none
-   * yet. `atEnd` answers if the history has no later step.
-   */
+  /** Gives the first answer for a name. Returns the row to store, if there is none yet. Without a row, `isNew` answers. */
   decide(
     name: string,
-    unasked: Map<string, StepRow>,
+    hasRow: boolean,
     { n, turn, now, isRetired }: Place,
-    atEnd: () => boolean,
+    isNew: () => boolean,
   ): KeyedRow | null {
     const key = patchKeyOf(name);
-    const isStored = unasked.delete(key) || this.#retired.has(key);
-    // A run whose history has later steps has passed this point with the old code.
-    const isPatched = isStored || unasked.size === 0 && atEnd();
+    const isStored = hasRow || this.#retired.has(key);
+    const isPatched = isStored || isNew();
     this.answers.set(name, isPatched);
     if (isPatched) this.#turns.set(key, turn);
     if (isStored || !isPatched) return null;

@@ -8,6 +8,7 @@ import {
   HEAD,
   type Head,
   lastOrderOf,
+  patchKeyOf,
   STEP,
   type StepRow,
   titleOf,
@@ -26,6 +27,8 @@ export class Replay {
   readonly storedOrder: number;
   /** The rows that the function has not asked for yet. */
   readonly #unasked = new Map<string, StepRow>();
+  /** Those that it need not ask for. */
+  readonly #spare = new Map<string, StepRow>();
   /** Number of uses of each name. */
   readonly #counts = new Map<string, number>();
   /** The first step that the function has asked for, and that the history lacks. */
@@ -35,7 +38,7 @@ export class Replay {
 
   constructor(store: KeyStore) {
     for (const [key, row] of store.entries<StepRow>(STEP)) this.add(key, row);
-    this.storedOrder = lastOrderOf(this.#unasked);
+    this.storedOrder = lastOrderOf([...this.#unasked, ...this.#spare]);
     this.#reopened = store.get<Head>(HEAD)?.reopened;
   }
 
@@ -49,25 +52,34 @@ export class Replay {
     return this.#reopened !== undefined && turn <= this.#reopened.order;
   }
 
-  /** Adds a row that the function must ask for, unless it is that of a retired patch. */
+  /** Adds a row that the function must ask for, unless it is spare, or that of a retired patch. */
   add(key: string, row: StepRow): void {
-    if (!this.patches.takeRetired(key, row)) this.#unasked.set(key, row);
+    if (this.patches.takeRetired(key, row)) return;
+    (row.isSpare ? this.#spare : this.#unasked).set(key, row);
   }
 
   /** Counts a use of a name. Returns the name of the row of that step, and the row if the history has it. */
-  next(name: string): Pick<Call, "key" | "row"> {
+  next(name: string, isShielded: boolean): Pick<Call, "key" | "row"> {
     const count = (this.#counts.get(name) ?? 0) + 1;
     this.#counts.set(name, count);
     const key = `${STEP}${name}#${count}`;
     if (key === this.#reopened?.key) this.#reopened = undefined;
-    return { key, row: this.#unasked.get(key) ?? null };
+    const row = this.#unasked.get(key) ?? this.#spare.get(key) ?? null;
+    if (!isShielded || !row?.refused || !row.isRetriable) return { key, row };
+    // A cancel has refused it, and the code of this retry shields it.
+    const { kind, n, started } = row;
+    return { key, row: { kind, n, started, isQueued: true, shield: "undo" } };
   }
 
   /** Notes that the function has asked for a step. Returns false if its row is that of another kind of step. */
   match(call: Call): boolean {
     const { key, row, request: { kind } } = call;
     if (row?.kind !== kind) this.#firstNew ??= call;
-    if (row && row.kind !== kind) return false;
+    this.#spare.delete(key);
+    if (row && row.kind !== kind) {
+      this.#unasked.set(key, row);
+      return false;
+    }
     this.#unasked.delete(key);
     return true;
   }
@@ -78,7 +90,11 @@ export class Replay {
     place: Place,
     atEnd: () => boolean,
   ): KeyedRow | null {
-    return this.patches.decide(name, this.#unasked, place, atEnd);
+    const key = patchKeyOf(name);
+    const isStored = this.#unasked.delete(key) || this.#spare.delete(key);
+    // A run whose history has later steps has passed this point with the old code.
+    const isNew = (): boolean => this.left + this.#spare.size === 0 && atEnd();
+    return this.patches.decide(name, isStored, place, isNew);
   }
 
   /** Says how the code differs from the history. `waiting` is a step that the function has asked for. */

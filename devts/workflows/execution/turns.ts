@@ -10,7 +10,7 @@ import {
   outsideRequest,
   TEST_TIME,
 } from "@devts/node/internal";
-import { unwatchRaces } from "./races.ts";
+import { restoreMethods } from "./promise_methods.ts";
 
 /** Maximum number of turns in a batch. Then other work of the process gets its chance. */
 const MAX_TURNS = 100;
@@ -18,6 +18,8 @@ const MAX_TURNS = 100;
 /** Learns what the function does in its turns, apart from its steps. */
 export interface TurnObserver {
   readonly unhandled: (reason: unknown) => void;
+  /** Is called directly after the last turn of a batch. */
+  readonly ended: () => void;
   /** Is called for each read of the time or of randomness, but only under the test clock. */
   readonly read: typeof TEST_TIME.onRead;
 }
@@ -47,7 +49,8 @@ export class Turns {
         }
         this.#clock.soon(() => {
           endTurns();
-          unwatchRaces();
+          restoreMethods();
+          this.#observer.ended();
           TEST_TIME.onRead = null;
           this.#isActive = false;
           resolve();

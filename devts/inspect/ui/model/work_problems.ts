@@ -57,12 +57,11 @@ function noAnswer(
 }
 
 function ofQueue(
-  { name, counts, outbox, failed: newest }: QueueView,
+  { name, counts, outbox }: QueueView,
 ): Problem[] {
   if (outbox?.isOrphaned) return [];
   if (counts === null) return noAnswer("queue", name);
-  const failed = (counts["failed"] ?? 0) -
-    newest.filter(({ isPending }) => isPending).length;
+  const failed = counts["failed"] ?? 0;
   const href = hrefOf("queues", name, "", { state: "failed" });
   const parts = [
     "The queue ",

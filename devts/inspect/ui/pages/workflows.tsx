@@ -83,6 +83,7 @@ export function WorkflowPage({ route: given, feature }: FeatureProps): VNode {
               error !== null && <Failure text={error.message} />,
             handled: ({ handling }) =>
               handling === "handled" && "by its parent",
+            "refused steps": ({ refused }) => refused ?? false,
           }}
         />
       </section>
@@ -157,18 +158,19 @@ function RunActions({ route, run }: { route: Route; run: RunStory }): VNode {
   );
   return (
     <>
-      {(run.state === "failed" || run.state === "blocked") && (
+      {(run.state === "failed" || run.state === "blocked" || !!run.refused) && (
         <Retry route={route} item={run} />
       )}
       {run.ended === null && (
-        <>
-          <Action
-            action="workflows send"
-            args={args}
-            suggested={[awaited?.name.replace(/#\d+$/, "") ?? ""]}
-          />
-          <Action action="workflows cancel" args={args} />
-        </>
+        <Action
+          action="workflows send"
+          args={args}
+          suggested={[awaited?.name.replace(/#\d+$/, "") ?? ""]}
+        />
+      )}
+      {(run.ended === null || run.state === "failed") &&
+        run.handling !== "handled" && (
+        <Action action="workflows cancel" args={args} />
       )}
       <Action action="workflows remove" args={args} note={removalNote(run)} />
     </>

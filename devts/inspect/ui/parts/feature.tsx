@@ -105,15 +105,16 @@ export function StuckActions({ id }: { id: string }): VNode {
   );
 }
 
-/** Retries a job or a run. If its parent has failed with it, only a retry of the parent lets both finish. */
+/** Retries a job or a run. If its parent has failed with it, the dialog names the run that continues. */
 export function Retry(
   { route, item }: {
     route: Route;
     item: { failedRun?: RunParent | null; handling?: string };
   },
-): VNode {
+): VNode | null {
   const { failedRun, handling } = item;
   const isJob = route.page === "queues";
+  if (handling === "handled") return null;
   if (failedRun) {
     const note = `The run below has failed with this ${
       isJob ? "job" : "child"
@@ -127,7 +128,7 @@ export function Retry(
     );
   }
   const note = handling
-    ? "Its run already has the failure, and will not get the new result."
+    ? "Its run is still working, and repeats it unless it goes on without it."
     : "";
   return (
     <Action

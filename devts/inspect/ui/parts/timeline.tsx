@@ -125,6 +125,7 @@ function noteOf(run: RunStory, step: StepView): string {
     : due >= run.now
     ? `in ${duration(due - run.now)}`
     : `${duration(run.now - due)} ago`;
+  if (step.isRefused) return "refused by the cancel, as it is not shielded";
   if (state === "cancelled") return `cancelled after ${time}`;
   if (kind === "patched") return "took the new branch";
   if (kind === "sleep") return left ? `ends ${left}` : time;

@@ -215,19 +215,12 @@ Deno.test("lost events show also after a replacement, unless only devts uses eve
   }
 });
 
-Deno.test("a handoff is no problem unless it lasts, and neither is a failure that a run may still handle", async () => {
+Deno.test("a handoff is no problem unless it lasts", async () => {
   const page = new Page();
-  const failed = [{ id: "7", error: "declined", isPending: true }] as const;
-  const queues = [{
-    name: "payments",
-    counts: { failed: 1 },
-    stats: null,
-    failed,
-  }];
   const isQuiet: boolean[] = [];
   for (const ownerless of [0, 3, 3, 0, 1, 2, 3, 3, 3, 3]) {
     const objects = [objectsOf("rooms", { ownerless })];
-    await page.show({ links: [], nodes: [node("ada", { objects })], queues });
+    await page.show({ links: [], nodes: [node("ada", { objects })] });
     isQuiet.push(page.text("problems") === "No problems.");
   }
   assertEquals(isQuiet.indexOf(false), 9);
