@@ -35,8 +35,11 @@ export async function contentsOf(
   const agreed = await coordinations.all();
   const features =
     await (agreed.length > 0 ? client.featuresIfAny() : client.features());
-  const names = await client.stored();
   const running = [...features, ...agreed].map(({ name }) => name);
+  // What `once` has published belongs to the feature of its handler.
+  const names = (await client.stored()).map((name) =>
+    running.includes(name) ? name : name.replace(/\/once\/jobs$/, "/jobs")
+  );
   // The outbox names its rows as those of queues, also if they wait for a topic or a workflow.
   const others = running.map((name) =>
     name.replace(/\/(?:topic|workflow)$/, "/jobs")

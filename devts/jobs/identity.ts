@@ -1,7 +1,6 @@
 /** What tells a job from all others, also from those with its id: its **origin**, a number that it gets when it is added. */
 import type { Piece, Subject } from "@devts/node/internal";
 import { digestOf, tagOf, uuidOf } from "../work/attempts/receipts.ts";
-import type { FoundJob } from "./messages.ts";
 import type { JobRow } from "./rows.ts";
 
 /** The origin of a job whose id devts has chosen, and so never uses again. */
@@ -34,8 +33,17 @@ export function pieceOf(id: string, origin: number): Piece {
   return { name: id, tag: tagOf(text), hash: digestOf(text) };
 }
 
-/** Returns true if the job that has the id of a receipt is that of the receipt, and can run again. */
-export function canRunAgain({ tag }: Subject, found: FoundJob | null): boolean {
-  return found !== null && found.state !== "done" &&
-    pieceOf(found.id, originOf(found.job)).tag === tag;
+/** Does the same for a stored job. */
+export function pieceOfJob(id: string, job: JobRow): Piece {
+  return pieceOf(job.formerId ?? id, originOf(job));
+}
+
+/** Returns the id under which an unfinished job is shown if it has lost its own. Ids have up to 200 characters. */
+export function unfinishedId({ name, tag }: Subject): string {
+  return `${name.slice(0, 190).toWellFormed()}~${tag.toString(16)}`;
+}
+
+/** Returns the ids that the job of a receipt can have. */
+export function idsOf(subject: Subject): string[] {
+  return [subject.name, unfinishedId(subject)];
 }

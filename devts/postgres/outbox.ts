@@ -271,6 +271,7 @@ function rowsOf(rows: ReturnType<typeof ROWS>): OutboxRow[] {
     data: bytes ? { bytes } : { json: json ?? "null" },
     options: propertiesOf(options),
     age,
+    ...bytes && json !== null && { isFromOnce: true },
     ...!isObject(options) && { fault: "its options are no object" },
   }));
 }

@@ -61,16 +61,6 @@ export function warnOfUnknownRebuild(
   );
 }
 
-/** Warns that a rebuild no longer waits for the handlers that it has aborted. */
-export function warnOfLateHandlers(
-  { logger }: Pick<Scope, "logger">,
-  consumer: string,
-): void {
-  logger.warn(
-    `the rebuild of the consumer "${consumer}" continues, although some of its handlers have not stopped. What they write without once() can count twice. Use once(), or make them idempotent`,
-  );
-}
-
 /** Warns that a handler has run for a minute. */
 export function warnOfSlowHandler(
   scope: Pick<Scope, "clock" | "logger">,

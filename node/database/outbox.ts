@@ -23,6 +23,8 @@ export interface OutboxRow {
   readonly options: Readonly<Record<string, unknown>>;
   /** Time since it was inserted, in ms. */
   readonly age: number;
+  /** `true` if `once` has inserted it. A role that may only add cannot. */
+  readonly isFromOnce?: boolean;
   /** The reason why no feature can take it, if the database has found one. */
   readonly fault?: string;
 }

@@ -5,7 +5,7 @@ import type { KeyStore, PendingData, Rows } from "@devts/node/objects/internal";
 import type { Codec } from "@devts/protocol";
 import {
   type Batch,
-  RECEIPT,
+  RECEIPTS,
   watchReceipts,
 } from "../../work/outbox/receipt.ts";
 import { type NewJob, rowOf } from "../messages.ts";
@@ -34,7 +34,7 @@ export function pendingJobs(
         yield page.map(([n, job]) => [n, QUEUE_KEY, [job, wallClock()]]);
       }
     },
-    receipt: RECEIPT,
+    receipts: RECEIPTS,
     watch: watchReceipts,
     prepare(saved, some = saved) {
       const last = Math.max(

@@ -9,7 +9,7 @@ import {
   type Rows,
 } from "@devts/node/objects/internal";
 import { propertiesOf } from "@devts/node/internal";
-import { RECEIPT } from "../../work/outbox/receipt.ts";
+import { RECEIPTS } from "../../work/outbox/receipt.ts";
 import {
   ABORTED,
   JOB,
@@ -47,11 +47,11 @@ function merge(present: Rows, restored: Rows, codec: Codec): Rows {
   for (const [name, value] of restored) {
     if (name.startsWith(ABORTED) || name.startsWith(REPLACED)) continue;
     // The outbox of the backup is that of another database.
-    if (name === RECEIPT) continue;
+    if (RECEIPTS.includes(name)) continue;
     rows.set(name.startsWith(WORKER) ? restoredWorker(name) : name, value);
   }
   for (const [name, value] of present) {
-    if (name === PAUSED || name === RECEIPT) rows.set(name, value);
+    if (name === PAUSED || RECEIPTS.includes(name)) rows.set(name, value);
     else if (name.startsWith(SCHEDULE)) {
       rows.set(name, continued(value, restored.get(name), codec));
     }

@@ -17,8 +17,10 @@ create table effect_rounds (source bytea primary key, round bigint not null);
 create table effect_tallies (feature int primary key, count bigint not null, sum bigint not null);
 `;
 
-const HOUR = "floor(extract(epoch from now()) / 3600)::int";
-const SOURCE = "substring(uuid_send(id) for 6)";
+/** The present hour, from 1970. */
+export const HOUR = "floor(extract(epoch from now()) / 3600)::int";
+/** The source of a row of `effects`. */
+export const SOURCE = "substring(uuid_send(id) for 6)";
 /** The checksum of some rows of `effects`. */
 const SUM = "coalesce(sum(uuid_hash(id)), 0) & 4294967295";
 /** The highest id that the source of the receipt `_id` can have. */
@@ -31,8 +33,10 @@ const RECEIPT =
 const GIVEN =
   "select id, _hour, _feature, decode(subject, 'hex') as subject from unnest(_ids, (a->>'subjects')::text[]) given (id, subject) order by id";
 
-const IN_TRANSACTIONS = `
-create function effect(args text) returns text language plpgsql security definer
+/** Returns the definition of `effect`. A later version adds statements to its operations `claim` and `store`. */
+export function effectFunction(create: string, claim = "", store = ""): string {
+  return `
+${create} function effect(args text) returns text language plpgsql security definer
 set search_path from current set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
 declare
   a jsonb = args; _source bytea = decode(a->>'source', 'hex'); _round bigint = a->>'round'; _fence bigint;
@@ -45,7 +49,7 @@ begin
     -- This also fails in another schema, to which the path leads after a rename.
     perform from instance where one and number = (a->>'instance')::bigint and started = pg_postmaster_start_time()
       and xid = xmin::text and database = (select oid from pg_database where datname = current_database());
-    if not found then return '"elsewhere"'; end if;
+    if not found then return '"elsewhere"'; end if;${claim}
     if _idle = '0' or _idle > (a->>'idle')::int * interval '1 ms' then
       perform set_config('idle_in_transaction_session_timeout', a->>'idle', true);
     end if;
@@ -84,7 +88,7 @@ begin
     return json_build_array(pg_current_xact_id()::text, _known);
   when 'store' then
     if pg_current_xact_id_if_assigned()::text = a->>'transaction' then
-      update effects set result = decode(a->>'result', 'base64'), notes = decode(a->>'notes', 'base64') where id = _ids[1];
+      update effects set result = decode(a->>'result', 'base64'), notes = decode(a->>'notes', 'base64') where id = _ids[1];${store}
     end if;
     return pg_current_xact_id_if_assigned()::text;
   when 'rebuild' then
@@ -94,7 +98,10 @@ begin
     return 'null';
   end case;
 end $$;
+`;
+}
 
+const IN_TRANSACTIONS = `${effectFunction("create")}
 ${grantToServers(EFFECT_FUNCTION)}
 `;
 

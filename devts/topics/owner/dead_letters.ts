@@ -27,6 +27,12 @@ export class DeadLetters {
       this.#total.bytes < MAX_TOTAL;
   }
 
+  /** Position of the first one, or `Infinity`. */
+  get first(): number {
+    const [row] = this.#store.names(this.#prefix, { first: 1 });
+    return row === undefined ? Infinity : numberOf(row);
+  }
+
   has(position: number): boolean {
     return this.#sizeOf(this.#prefix + padded(position)) > 0;
   }

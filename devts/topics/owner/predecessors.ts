@@ -6,7 +6,7 @@ import { LeaseTimer } from "../../work/workers/lease_timer.ts";
 import type { Report } from "../messages.ts";
 import type { StoredLease } from "./group_rows.ts";
 
-/** The workers that a moved consumer waits for, each for one lease at most. */
+/** The workers that a moved consumer waits for, each for one lease, unless it is rebuilt. */
 export class Predecessors {
   readonly #all = new Map<string, readonly [StoredLease, LeaseTimer]>();
   readonly #onChange: () => void;
@@ -46,12 +46,13 @@ export class Predecessors {
     return next;
   }
 
-  /** Forgets a worker whose handlers have stopped. */
-  hear({ worker, turn, held, isAborting }: Report): void {
+  /** Forgets a worker whose handlers have stopped. With `renewAt`, a monotonic time, any other one gets a new lease. */
+  hear({ worker, turn, held, isAborting }: Report, renewAt?: number): void {
+    const [[, lastTurn = Infinity] = [], timer] = this.#all.get(worker) ?? [];
     // An earlier report is from before it got its messages.
-    const [, lastTurn = Infinity] = this.#all.get(worker)?.[0] ?? [];
-    if (turn <= lastTurn || held.length > 0 || isAborting) return;
-    this.#forget(worker);
+    if (turn <= lastTurn) return;
+    if (held.length === 0 && !isAborting) this.#forget(worker);
+    else if (renewAt !== undefined) timer?.renew(renewAt);
   }
 
   /** Forgets the workers whose leases have ended. */

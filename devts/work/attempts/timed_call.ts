@@ -48,6 +48,16 @@ export class TimedCall {
     return this.#controller !== null && this.#abortReason !== null;
   }
 
+  /**
+   * Returns true if a handler has committed its `once`, and has come to its end. A cancel or a seek is then too late. One
+   * that has read its aborted signal may have returned early, so it must show a result or an item.
+   */
+  isComplete(result: unknown): boolean {
+    if (!this.effects?.commit) return false;
+    return !this.isCutShort(result, true) ||
+      Boolean(this.effects.published?.length);
+  }
+
   /** `true` once the handler has returned or thrown, unless it was aborted: then it may still run, and nothing of it counts. */
   get hasEnded(): boolean {
     return this.#hasEnded && !this.#abortReason;

@@ -3,6 +3,10 @@ import type { Store } from "@devts/node/objects";
 
 /** Name of the row of an object with the numbers of the last batch that it has taken. */
 export const RECEIPT = "outbox";
+/** The same for the rows that `once` has left: see `item_outbox.ts`. */
+export const ITEM_RECEIPT = "outbox of once";
+/** Both of them. */
+export const RECEIPTS: readonly string[] = [RECEIPT, ITEM_RECEIPT];
 
 /** Items from the rows of an outbox, each with the number of its row. */
 export type Batch<T> = readonly (readonly [n: number, item: T])[];
@@ -60,7 +64,7 @@ export function watchReceipts(
 ): () => void {
   const all = watchers.get(store) ?? new Set();
   watchers.set(store, all.add(watcher));
-  watcher(store.get<readonly number[]>(RECEIPT) ?? []);
+  for (const row of RECEIPTS) watcher(store.get<readonly number[]>(row) ?? []);
   return () => void all.delete(watcher);
 }
 
@@ -73,10 +77,10 @@ export function receive<T>(
   before: number | null,
   batch: Batch<T>,
   accept: (item: T) => boolean,
+  row = RECEIPT,
 ): Receipt {
-  const last = store.get<readonly number[]>(RECEIPT) ?? [];
-  const receipts = recent.get(store) ?? [last];
-  recent.set(store, receipts);
+  const last = store.get<readonly number[]>(row) ?? [];
+  const receipts = row === RECEIPT ? recent.getOrInsert(store, [last]) : [];
   if ((last[0] ?? null) !== before) {
     return { taken: last, isFull: false, isStale: true };
   }
@@ -87,7 +91,7 @@ export function receive<T>(
   }
   const isFull = taken.length < batch.length;
   if (taken.length === 0) return { taken: last, isFull, isStale: false };
-  store.set(RECEIPT, taken);
+  store.set(row, taken);
   if (receipts.push(taken) > MAX_RECENT) receipts.shift();
   for (const watcher of watchers.get(store) ?? []) watcher(taken);
   return { taken, isFull, isStale: false };

@@ -104,7 +104,11 @@ export function importPending(
     const fresh = all.filter(({ n }) => n > received.item);
     const last = fresh.at(-1);
     if (!last) return;
-    const alarm = pending.add(object.store, fresh.map(({ item }) => item));
+    const alarm = pending.add(
+      object.store,
+      fresh.map(({ item }) => item),
+      (items) => object.post(items),
+    );
     if (alarm !== null) object.restoreAlarm(alarm);
     if (pending.key === undefined) return;
     object.store.set(RECEIVED, { ...received, item: last.n });

@@ -209,9 +209,10 @@ function behindIndex({ prefixes, derived }: ColdLayout, name: string): string {
 async function* itemsOf(source: Source, key: string): AsyncGenerator<Rows> {
   const { outbox, codec, traits: { pending } } = source;
   if (!outbox || !pending || key !== (pending.key ?? PENDING)) return;
-  const receipt = pending.receipt &&
-    await valueOf(source, key, pending.receipt);
-  const taken = Array.isArray(receipt) ? receipt.map((n) => PENDING + n) : [];
+  const receipts = await Promise.all(
+    (pending.receipts ?? []).map((name) => valueOf(source, key, name)),
+  );
+  const taken = receipts.filter(Array.isArray).flat().map((n) => PENDING + n);
   using cut = new PendingCut(pending, codec, null);
   for await (const page of cut.pages(outbox)) {
     const rows = new Map(page);

@@ -4,6 +4,7 @@ import type { OutboxReader } from "../../database/outbox.ts";
 import type { Rows } from "../admin/entries.ts";
 import type { AlarmLanes } from "../owner/alarms/alarm_lanes.ts";
 import type { ColdLayout } from "../cold/rules.ts";
+import type { Item } from "../outbox/addresses.ts";
 import type { KeyStore } from "../owner/store/key_store.ts";
 
 /** Rules for a class whose application writes rows at each start, so that its cluster is never quite empty. */
@@ -32,8 +33,8 @@ export interface PendingData<T = unknown> {
   read(snapshot?: OutboxReader): AsyncIterable<
     readonly (readonly [n: number, key: string, item: T])[]
   >;
-  /** Name of the row of `key` with the numbers of the items that it has taken, and that may still be read. */
-  readonly receipt?: string;
+  /** Names of the rows of `key` with the numbers of the items that it has taken, and that may still be read. */
+  readonly receipts?: readonly string[];
   /** Reports the items that `key` has taken and that may still be read, at once and from then on. Returns a function that ends this. */
   watch?(
     store: KeyStore,
@@ -42,9 +43,13 @@ export interface PendingData<T = unknown> {
   /** Adds what `add` must know of `some` rows of `key` to the `saved` ones, by default of these. Together, its calls get all rows that are in memory. */
   prepare?(saved: Map<string, Uint8Array>, some?: Rows): void;
   /** Returns the cold row that `add` reads for an item. */
-  needs?(item: T): string;
-  /** Adds items to the rows of a restored key, and returns its new alarm, if any. Without `key`, it must be idempotent. */
-  add(store: KeyStore, items: readonly T[]): number | null;
+  needs?(item: T): string | undefined;
+  /** Adds items to the rows or the outbox of a restored key, and returns its new alarm, if any. Without `key`, it must be idempotent. */
+  add(
+    store: KeyStore,
+    items: readonly T[],
+    post: (items: readonly Item[]) => void,
+  ): number | null;
 }
 
 /** Lets the key of {@linkcode RestoreRules} keep the keys that it names, while a backup without a snapshot reads them. */

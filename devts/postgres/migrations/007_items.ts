@@ -1,0 +1,44 @@
+/** The part of schema version 7 for what `once` publishes. `../../work/attempts/README.md` has the reason for each rule. */
+import { effectFunction, HOUR, SOURCE } from "./005_effects.ts";
+import type { Part } from "./part.ts";
+
+const TEXT = (name: string): string =>
+  `convert_from(decode(a #>> '{items,${name}}', 'base64'), 'utf8')`;
+
+const CLAIM = `
+    if a ? 'muted' then perform set_config('devts.muted', 'on', true); end if;`;
+
+const STORE = `
+      -- Items can call any method. The functions that only add cannot forge such a row, as none sets "data" and "bytes".
+      if a ? 'items' then
+        insert into outbox (cluster, queue, id, data, bytes, options)
+        values (${TEXT("cluster")},
+          ${TEXT("queue")},
+          ${TEXT("id")},
+          'true', decode(a #>> '{items,bytes}', 'base64'), jsonb_build_object('receipt', _ids[1]));
+      end if;`;
+
+/** Runs with the schema as `search_path`. */
+export const ITEMS: Part = {
+  sql: `${effectFunction("create or replace", CLAIM, STORE)}
+-- Returns the sources that have expired receipts, each with its feature.
+create or replace function list_effects() returns json language plpgsql set enable_sort = off as $$
+declare _source bytea = ''; _hour int; _feature int; _found json[] = '{}';
+begin
+  loop
+    select ${SOURCE}, hour, feature into _source, _hour, _feature from effects
+      where ${SOURCE} > _source order by 1, 2 limit 1;
+    exit when not found;
+    if _hour < ${HOUR} then
+      _found = _found || json_build_array(encode(_source, 'hex'), _feature);
+    end if;
+  end loop;
+  return to_json(_found);
+end $$;
+
+-- In a rebuild, this drops the rows of publish(), of the option "transaction" and of the functions for SQL alike.
+create function drop_row() returns trigger language plpgsql as 'begin return null; end';
+create trigger muted before insert on outbox for each row
+  when (current_setting('devts.muted', true) = 'on') execute function drop_row();
+`,
+};
