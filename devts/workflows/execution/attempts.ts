@@ -112,12 +112,14 @@ export class Attempts {
     }
   }
 
-  /** Starts the interrupted steps, and no others. */
-  repeatInterrupted(isCancelled: boolean): void {
-    const batch = [...this.#interrupted]
+  /** Starts the interrupted steps, and no others. Returns them. */
+  repeatInterrupted(isCancelled: boolean): ReadonlySet<Call> {
+    const calls = new Set(this.#interrupted);
+    const batch = [...calls]
       .map((call) => [call, this.#newAttempt(call)] as const);
     if (isCancelled) this.cancel();
     this.start(batch);
+    return calls;
   }
 
   /** Treats the interrupted steps as if they had never begun. */

@@ -1,11 +1,15 @@
 import { assertEquals } from "@std/assert";
-import { type Interest, Races, unwatchRaces } from "./races.ts";
+import { Failures } from "./failures.ts";
+import type { Interest } from "./interest.ts";
+import { restoreMethods } from "./promise_methods.ts";
+import { Races } from "./races.ts";
+import { Swallowed } from "./swallowed.ts";
 
 type Step = PromiseWithResolvers<never> & { readonly interest: Interest };
 
 /** Runs a function as a turn with two steps. */
 async function inTurn<T>(run: (a: Step, b: Step) => Promise<T>): Promise<T> {
-  const races = new Races(() => {});
+  const races = new Races(new Failures(), new Swallowed(), () => false);
   const step = (): Step => {
     const one = Promise.withResolvers<never>();
     return { ...one, interest: races.watchStep(one.promise) };
@@ -14,7 +18,7 @@ async function inTurn<T>(run: (a: Step, b: Step) => Promise<T>): Promise<T> {
   try {
     return await run(step(), step());
   } finally {
-    unwatchRaces();
+    restoreMethods();
   }
 }
 
@@ -30,6 +34,8 @@ async function orderOf(
     Promise.race([promise]),
     Promise.any([promise, 1]),
     Promise.all([promise.then(() => {})]),
+    Promise.all([]),
+    Promise.allSettled([promise, 1]),
     Promise.resolve().then(() => promise),
   ].map(async (use, at) => {
     await use;

@@ -28,7 +28,6 @@ export type Task = readonly [id: string, task: "work" | "hold", time: number];
 /** The features of a node, and its time. */
 export interface App {
   readonly world: World;
-  readonly cancelLasts: boolean;
   readonly notes: Objects<Notes & { refuse(): void }>;
   readonly labels: Jobs<string, string>;
   readonly children: Workflow<Task, string>;
@@ -43,8 +42,6 @@ export interface Kind {
   client?(app: App, id: string): Promise<unknown>;
   /** Its result or the reason why it has none, and its sorted notes. */
   readonly end: RegExp;
-  /** Its end if a cancel lasts, where that differs. */
-  readonly lastingEnd?: RegExp;
 }
 
 /** A child works and awaits a job, or holds something until it is cancelled. Its compensation takes `time`. */
@@ -64,9 +61,8 @@ export async function child(
     return time > 5_000 ? "slow" : await step.call("label", app.labels, id);
   } catch (error) {
     if (!(error instanceof Error) || error.name !== "AbortError") throw error;
-    const undoing = app.cancelLasts ? step.shielded : step;
-    await undoing.sleep("return", time);
-    await undoing.call("undo", notes, "add", "undo");
+    await step.shielded.sleep("return", time);
+    await step.shielded.call("undo", notes, "add", "undo");
     throw error;
   }
 }
@@ -97,7 +93,10 @@ export const KINDS = {
           step.call("hold", children, [id, "hold", time])
         ),
       );
-      return await step.do("refund", () => notes.get(id).all());
+      return await step.shielded.do("refund", async ({ publish }) => {
+        const { length } = await notes.get(id).all();
+        publish(notes.get(id), "add", `after ${length}`);
+      });
     },
     async client(app, id) {
       await start(app, id);
@@ -106,8 +105,7 @@ export const KINDS = {
       while (await steps() < 3) await app.pause(50);
       await app.parents.cancel(id);
     },
-    end: /^begin,undo,undo: begin,undo,undo$/,
-    lastingEnd: /^cancelled: begin,undo,undo$/,
+    end: /^cancelled: after 3,begin,undo,undo$/,
   },
   race: {
     run: (step, { children }, id) =>
@@ -213,16 +211,9 @@ export const KINDS = {
 export type KindName = keyof typeof KINDS;
 
 /** Returns the kind that an id starts with. */
-export function kindOf(
-  id: string,
-  cancelLasts = false,
-): Required<Omit<Kind, "lastingEnd">> {
+export function kindOf(id: string): Required<Kind> {
   const [, kind] = Object.entries<Kind>(KINDS)
     .find(([name]) => id.startsWith(`${name} `)) ?? [];
   if (!kind) throw new TypeError(`"${id}" has no kind`);
-  return {
-    client: start,
-    ...kind,
-    end: cancelLasts && kind.lastingEnd || kind.end,
-  };
+  return { client: start, ...kind };
 }

@@ -1,7 +1,6 @@
 /** The runs of the simulation, and the world outside that notes their effects and checks the rules. */
 import type { Clock } from "@devts/routing";
 import { PermanentError, type Step, type StepContext } from "../mod.ts";
-import type { Controls } from "../run/context.ts";
 
 /** The kinds of runs. The first part of an id names its kind. */
 export const KINDS = [
@@ -12,8 +11,8 @@ export const KINDS = [
   "cancel",
   "lost",
 ] as const;
-/** The further kinds under the safe rules. */
-export const SAFE_KINDS = [
+/** Further kinds, for lasting cancels, races and stable values. */
+export const SHORT_KINDS = [
   "campaign",
   "reminder",
   "stamp",
@@ -32,8 +31,6 @@ export interface Server {
   readonly clock: Clock;
   /** `true` if its code has renamed a step. */
   readonly isChanged: boolean;
-  /** `true` if it has the safe rules. */
-  readonly isSafe: boolean;
   /** `true` once it drains. */
   isDraining: boolean;
   /** Name of the last step that has ended on it. */
@@ -91,13 +88,13 @@ export class Ledger {
   /** Returns the function of the workflow on a server. Its input is the id of its run. */
   codeOn(
     server: Server,
-  ): (step: Step, id: string, controls: Controls) => Promise<unknown> {
-    return (step, id, controls) => {
+  ): (step: Step, id: string) => Promise<unknown> {
+    return (step, id) => {
       const work: Work = (name, { after, ...more } = {}) => (context) => {
         if (after) this.#follows(server, id, after, name);
         return this.#work(server, id, name, context, more);
       };
-      const run = { step, id, work, ledger: this, server, controls };
+      const run = { step, id, work, ledger: this, server };
       return PROGRAMS[id.split(" ")[0] ?? ""]?.(run) ?? Promise.resolve();
     };
   }
@@ -182,7 +179,6 @@ type Work = (
 ) => (context: StepContext) => Promise<number>;
 
 interface Program {
-  readonly controls: Controls;
   readonly step: Step;
   readonly id: string;
   readonly work: Work;
@@ -275,7 +271,7 @@ const PROGRAMS: Readonly<Record<string, (run: Program) => Promise<unknown>>> = {
   },
 
   /** A charge that ignores its signal, beside a wait. Its compensation must know whether it has succeeded. */
-  async cancel({ step, id, work, ledger, server }) {
+  async cancel({ step, id, work, ledger }) {
     let isCharging = false;
     const charge = step.do("charge", async (context) => {
       isCharging = true;
@@ -285,7 +281,7 @@ const PROGRAMS: Readonly<Record<string, (run: Program) => Promise<unknown>>> = {
     try {
       await step.waitFor("never");
     } catch (error) {
-      await (server.isSafe ? step.shielded : step).do("refund", (context) => {
+      await step.shielded.do("refund", (context) => {
         ledger.check(!isCharging, `${id} refunds while it charges`);
         return work("refund")(context);
       });
@@ -347,26 +343,28 @@ const PROGRAMS: Readonly<Record<string, (run: Program) => Promise<unknown>>> = {
   },
 
   /** Returns its messages, some of which come while only the loser of a race waits. */
-  async reminder({ step, id, ledger, controls }) {
+  async reminder({ step, id, ledger }) {
     const all: unknown[] = [];
     for (let time = 100; all.length < MESSAGES.length; time *= 2) {
-      ledger.check(Promise.race === NATIVE_RACE, `${id} sees another Promise`);
       const wait = step.waitFor("m");
-      const { name } = await controls.race({
+      const { name } = await step.race({
         wait,
         late: step.sleep("late", time),
       });
       if (name === "wait") all.push((await wait)?.data);
       else await step.sleep("rest", 3_000);
     }
+    await step.do("look", () => {
+      ledger.check(Promise.race === NATIVE_RACE, `${id} sees another Promise`);
+    });
     return all;
   },
 
   /** Each step sees the times and the random numbers of all turns so far. */
-  async stamp({ step, id, ledger, controls }) {
+  async stamp({ step, id, ledger }) {
     const all: number[][] = [];
     for (let n = 0; n < 3; n++) {
-      all.push([controls.now(), controls.random()]);
+      all.push([step.now(), step.random()]);
       await step.do(
         "check",
         () =>
@@ -376,20 +374,16 @@ const PROGRAMS: Readonly<Record<string, (run: Program) => Promise<unknown>>> = {
     }
   },
 
-  /** It has begun under the lenient rules, and goes on after its cancel. */
-  async earlier({ step, work }) {
-    await step.waitFor("never").catch(() => step.do("refund", work("refund")));
-  },
-
-  /** These three must fail under the safe rules. */
-  misuse: ({ controls }) =>
-    controls.fail(new TypeError("wrong")).catch(() => {}),
+  /** These three must fail. */
+  misuse: ({ step }) => step.sleep("", 0).catch(() => {}),
   async endless({ step, id, ledger }) {
     for (let n = 0; n < 100; n++) await step.waitFor("never").catch(() => {});
     ledger.check(false, `${id} was not stopped`);
   },
   async swallower({ step }) {
-    await Promise.race([step.waitFor("m"), step.sleep("late", 100)]);
+    const wait = step.waitFor("m").then((message) => message?.data);
+    await Promise.race([wait, null]);
+    await step.waitFor("after m");
     await step.waitFor("m", { timeout: 100 });
   },
 

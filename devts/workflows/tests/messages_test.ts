@@ -13,6 +13,8 @@ import {
 import { type Scenario, testRule } from "./_faults.ts";
 import { DAY, HOUR, Lab } from "./_lab.ts";
 
+const EARLY = { early: true };
+
 /** Waits inside an async function, which hides from the run that the wait loses a race. */
 async function hidden(step: Step, name: string): Promise<unknown> {
   return (await step.waitFor(name))?.data ?? true;
@@ -34,8 +36,6 @@ const inLoop: Scenario = async (lab) => {
   await flow.send(id, "approval");
   await lab.clock.advance(DAY);
   assertEquals(await flow.result(id), 2);
-  assertEquals(lab.log.of("warn").length, 1);
-  assertMatch(lab.log.of("warn").join(), /"approval" again, although an older/);
 };
 
 const latestFirst: Scenario = async (lab) => {
@@ -47,12 +47,12 @@ const latestFirst: Scenario = async (lab) => {
       });
       if (approval) return day;
     }
-  }, { keep: 9 * DAY });
+  }, { keep: 9 * DAY, waitOrder: "latest" });
   const id = await flow.start();
   await lab.clock.advance(2.5 * DAY);
   await flow.send(id, "approval");
   await lab.clock.advance(DAY);
-  assertEquals(await flow.result(id), 2);
+  assertEquals((await flow.get(id))?.result, 2);
 };
 
 const afterDowntime: Scenario = async (lab) => {
@@ -72,7 +72,7 @@ const afterDowntime: Scenario = async (lab) => {
   await flow.send(id, "approval");
   gate.resolve();
   await lab.clock.advance(3 * DAY);
-  assertEquals(await flow.result(id), 1);
+  assertEquals((await flow.get(id))?.result, 1);
 };
 
 const duringWork: Scenario = async (lab) => {
@@ -106,7 +106,7 @@ Deno.test("a loop that races a wait gets its message", async () => {
   await using lab = new Lab();
   await inLoop(lab);
 });
-testRule("it also does in a hand-made race", latestFirst, {
+testRule("with waitOrder, it also does in a hand-made race", latestFirst, {
   file: "wait_queue.ts",
   code: "b.turn - a.turn",
   fault: "a.turn - b.turn",
@@ -360,7 +360,7 @@ testRule(
       await step.sleep("gap", 0);
       await Promise.race([hidden(step, "m"), step.sleep("gap", 0)]);
       return await first;
-    });
+    }, { waitOrder: "latest" });
     const id = await flow.start();
     await lab.clock.advance(HOUR);
     await flow.send(id, "m", 1);
@@ -370,61 +370,16 @@ testRule(
   { file: "wait_queue.ts", code: "!mayHaveLost", fault: "true" },
 );
 
-Deno.test("the log warns if a wait that has lost a race unseen takes a message", async () => {
-  await using lab = new Lab();
-  const gate = Promise.withResolvers<void>();
-  const flow = await lab.deploy(async (step) => {
-    while (!await Promise.race([hidden(step, "m"), step.sleep("gap", 0)])) {
-      await step.do("remind", () => (lab.seen.push("remind"), gate.promise));
-      await step.waitFor("m");
-    }
-  });
-  const id = await flow.start();
-  await eventually(() => lab.seen.length > 0);
-  await flow.send(id, "m");
-  await eventually(async () => (await flow.get(id))?.unread.length === 0);
-  gate.resolve();
-  await lab.clock.advance(0);
-  assertMatch(
-    lab.log.of("warn").join(),
-    /the step "m" of the run .* has taken a message "m" after it had lost/,
-  );
-});
-
-Deno.test("it also warns if other code has replaced Promise.race", async () => {
+Deno.test("a loser leaves its message also if other code has wrapped Promise.race", async () => {
   const { race } = Promise;
   using undo = new DisposableStack();
   undo.defer(() => void (Promise.race = race));
-  Promise.race = race.bind(Promise);
+  const wrapped = Promise.race = race.bind(Promise);
   await using lab = new Lab();
-  const flow = await lab.deploy(async (step) => {
-    for (const _ of [1, 2]) await step.waitFor("in turn", { timeout: 0 });
-    await Promise.race([step.waitFor("m"), step.sleep("gap", 0)]);
-    await step.waitFor("m");
-  });
-  await flow.start();
-  await lab.clock.advance(0);
-  assertEquals(lab.log.of("warn").length, 1);
-  assertMatch(lab.log.of("warn").join(), /"m" again .* replaced or frozen/);
-});
-
-Deno.test("it also warns if the wrapper has further steps", async () => {
-  await using lab = new Lab();
-  const flow = await lab.deploy(async (step) => {
-    async function ask(): Promise<void> {
-      await step.do("mail", () => {});
-      await step.waitFor("m");
-      await step.do("record", () => {});
-    }
-    await Promise.race([ask(), step.sleep("gap", 0)]);
-    await step.sleep("rest", 2 * HOUR);
-    await ask();
-  });
-  const id = await flow.start();
-  await lab.clock.advance(HOUR);
-  await flow.send(id, "m");
-  await lab.clock.advance(2 * HOUR);
-  assertMatch(lab.log.of("warn").join(), /has taken a message "m"/);
+  await betweenRaces((step) =>
+    Promise.race([step.waitFor("m"), step.sleep("gap", 0)])
+  )(lab);
+  assertEquals(Promise.race, wrapped);
 });
 
 Deno.test("the log warns if the function uses a loser after a newer wait", async () => {
@@ -459,9 +414,9 @@ Deno.test("a wait for several names takes only the oldest message, also in a rep
     await step.waitFor(["yes", "no"], { timeout: HOUR }),
     await step.waitFor(["no"]),
   ]);
-  await flow.send("r", "other");
-  await flow.send("r", "yes", 1);
-  await flow.send("r", "no", 2);
+  await flow.send("r", "other", undefined, EARLY);
+  await flow.send("r", "yes", 1, EARLY);
+  await flow.send("r", "no", 2, EARLY);
   await flow.start(undefined, { id: "r" });
   await lab.clock.advance(HOUR);
   await flow.send("r", "yes", 3);
@@ -498,7 +453,7 @@ Deno.test("waits that the function still awaits all get their messages", async (
   const id = await flow.start();
   await lab.clock.advance(HOUR);
   for (const n of [1, 2, 3]) await flow.send(id, "vote", n);
-  assertEquals(await flow.result(id), [2, 3, 1]);
+  assertEquals(await flow.result(id), [1, 2, 3]);
 });
 
 type Waiting = Promise<{ readonly data: unknown } | null>;
@@ -511,7 +466,7 @@ function twoWaits(
     step: Step,
   ) => Promise<Awaited<Waiting>[]>,
   expected: number[],
-  options: WorkflowOptions = {},
+  options: WorkflowOptions = { waitOrder: "latest" },
 ): Scenario {
   return async (lab) => {
     const flow = await lab.deploy(async (step) => {
@@ -530,7 +485,7 @@ function twoWaits(
 }
 
 testRule(
-  "a wait that is set aside leaves the message to the older one that the function awaits",
+  "in the order latest, a wait that is set aside leaves the message to the older one that the function awaits",
   twoWaits(async (older, ask) => {
     const newer = ask();
     return [await older, await newer];
@@ -545,13 +500,11 @@ testRule(
     await step.sleep("remind", HOUR);
     return [await newer];
   }, [1]),
-  { file: "races.ts", code: ">= newer.#number", fault: "> 0" },
+  { file: "interest.ts", code: ">= newer.#number", fault: "> 0" },
 );
 testRule(
-  "with waitOrder, waits that are awaited together get their messages by age",
-  twoWaits((older, ask) => Promise.all([older, ask()]), [1, 2], {
-    waitOrder: "oldest",
-  }),
+  "by default, waits that are awaited together get their messages by age",
+  twoWaits((older, ask) => Promise.all([older, ask()]), [1, 2], {}),
   { file: "wait_queue.ts", code: "ORDERS[order]", fault: "ORDERS.latest" },
 );
 
@@ -577,81 +530,25 @@ Deno.test("a workflow declares the names and the data of its messages", async ()
   const flow = node.use("pay", pay);
   await node.start({ listen: "tcp://127.0.0.1:0" });
   // @ts-expect-error It is misspelled.
-  await flow.send("other", "payed", 1);
+  await assertRejects(() => flow.send("other", "payed", 1));
   // @ts-expect-error Its data is a number.
-  await flow.send("other", "paid", "1");
+  await assertRejects(() => flow.send("other", "paid", "1"));
   // @ts-expect-error It needs data.
-  await flow.send("other", "paid");
-  await flow.send("r", "closed");
-  await flow.send("r", "paid", 5);
-  await flow.send("r", "refused", "no");
+  await assertRejects(() => flow.send("other", "paid"));
+  await flow.send("r", "closed", undefined, EARLY);
+  await flow.send("r", "paid", 5, EARLY);
+  await flow.send("r", "refused", "no", EARLY);
   const loose: Workflow<boolean, unknown> = flow;
   await loose.start(false, { id: "r" });
   assertEquals(await flow.result("r"), [5, "NO"]);
 });
 
-Deno.test("the log also warns if such a wait has taken a message during a sleep, and not if the function goes on from it", async () => {
-  await using lab = new Lab();
-  const flow = await lab.deploy(async (step, isLost: boolean) => {
-    const wait = hidden(step, "m");
-    await Promise.race([wait, step.do("fast", () => {})]);
-    await step.sleep("gap", 0);
-    if (!isLost) await wait;
-    await step.sleep("rest", DAY);
-    await step.waitFor("m");
-  });
-  for (const isLost of [false, true]) {
-    const id = await flow.start(isLost);
-    await lab.clock.advance(HOUR);
-    await flow.send(id, "m");
-    await lab.clock.advance(DAY + HOUR);
-    assertEquals(lab.log.of("warn").length, Number(isLost));
-  }
-});
-
-const UNRACED: Readonly<Record<string, (step: Step) => Promise<unknown>>> = {
-  async "is awaited later"(step) {
-    const wait = step.waitFor("m");
-    await step.do("ask", () => {});
-    await step.sleep("rest", 4 * HOUR);
-    return await wait;
-  },
-  async "loses behind an async function, and is raced again"(step) {
-    const wait = hidden(step, "m");
-    while (!await Promise.race([wait, step.sleep("gap", 0)])) {
-      await step.sleep("rest", 4 * HOUR);
-    }
-  },
-  "stands in Promise.all": (step) =>
-    Promise.all([
-      step.waitFor("m"),
-      step.do("ask", () => {}).then(() => step.sleep("rest", 4 * HOUR)),
-    ]),
-  "ends one of two branches": (step) =>
-    Promise.all([
-      step.sleep("first", 0).then(() => hidden(step, "m")),
-      step.sleep("gap", HOUR).then(() => step.sleep("rest", 4 * HOUR)),
-    ]),
-};
-for (const [how, round] of Object.entries(UNRACED)) {
-  Deno.test(`the log does not warn of a wait that ${how}`, async () => {
-    await using lab = new Lab();
-    const flow = await lab.deploy(async (step) => {
-      await round(step);
-      await step.waitFor("m");
-    });
-    const id = await flow.start();
-    await lab.clock.advance(2 * HOUR);
-    await flow.send(id, "m");
-    await lab.clock.advance(DAY);
-    assertEquals(lab.log.of("warn"), []);
-  });
-}
-
 Deno.test("the log names a run that ends with unread messages", async () => {
   await using lab = new Lab();
   const flow = await lab.deploy((step) => step.waitFor("m"));
-  for (const id of ["one", "three", "three", "three"]) await flow.send(id, "m");
+  for (const id of ["one", "three", "three", "three"]) {
+    await flow.send(id, "m", undefined, EARLY);
+  }
   for (const id of ["one", "three"]) {
     await flow.result(await flow.start(undefined, { id }));
   }

@@ -12,10 +12,9 @@ testSeeds(
   "runs end as they should, and repeat no completed step, whatever fails",
   2,
   async (seed) => {
-    // Four seeds have both rule sets with both storages.
-    const isSafe = seed % 4 >= 2;
-    await simulate(workflowWith, seed, "run", isSafe);
-    await simulate(workflowWith, seed, "runPauses", !isSafe);
+    for (const script of ["run", "runPauses", "runShortKinds"] as const) {
+      await simulate(workflowWith, seed, script);
+    }
   },
 );
 
@@ -98,9 +97,9 @@ const RULES: Readonly<
     /was provisioned after its refund/,
   ],
   "9: also if a step rests on them from a later turn": [
-    "invocation.ts",
-    "row.order > this.#lastFollowed",
-    "row.order !== this.#lastFollowed",
+    "failures.ts",
+    "isLate ? [] : this.#loose.splice(0)",
+    "[]",
     /was provisioned after its refund/,
   ],
   "10: a draining server starts no step": [
@@ -178,7 +177,7 @@ const RULES: Readonly<
   ],
   "19: cancel reaches a remote step": [
     "runner.ts",
-    'this.#run.head?.isCancelling ? "cancel" : "continue"',
+    'this.#run.head?.isCancelled ? "cancel" : "continue"',
     '"continue"',
     /has missed its cancel/,
   ],
@@ -190,101 +189,87 @@ const RULES: Readonly<
   ],
   "43: a cancel lasts": [
     "execution.ts",
-    "this.#run.cancelAgain();",
-    "",
+    "(this.#run.isCancelled() || isClosing)",
+    "(this.#run.isCancelled() && !this.#invocation.cancels || isClosing)",
     /outlives its cancel/,
-    "runSafeKinds",
+    "runShortKinds",
   ],
-  "43: also through a replay": [
-    "journal.ts",
-    "if (call.row.isCancelled) this.#hasCancelled = true;",
-    "",
-    /outlives its cancel/,
-    "runSafeKinds",
-  ],
-  "43: and if a failure has overtaken it": [
+  "43: also if a failure has overtaken it": [
     "retry.ts",
-    " && !run.ruleSet.cancelLasts",
-    "",
-    /outlives its retry/,
-    "runSafeKinds",
+    "    owes: undefined,\n",
+    "    owes: undefined,\n    isCancelled: undefined,\n",
+    /outlives its (retry|cancel)/,
+    "runShortKinds",
   ],
   "43: a run that returns after it is cancelled": [
     "execution.ts",
-    'outcome: { state: "cancelled" }',
+    'isOver ? { state: "cancelled" } : outcome',
     "outcome",
     /campaign 0 is listed as done/,
-    "runSafeKinds",
+    "runShortKinds",
   ],
   "44: a loop that catches each cancel is stopped": [
     "execution.ts",
     "this.#checkCancels();",
     ";",
     /endless was not stopped/,
-    "runSafeKinds",
+    "runShortKinds",
   ],
-  "45: Promise is left alone": [
-    "invocation.ts",
-    "this.#races.beginPlainTurn()",
-    "this.#races.beginTurn(settled)",
+  "45: Promise is restored after the turns": [
+    "turns.ts",
+    "restoreMethods();",
+    "",
     /sees another Promise/,
-    "runSafeKinds",
+    "runShortKinds",
   ],
   "45: the loser of step.race leaves its message": [
     "races.ts",
-    'this.enter(promises, ["resolved", "rejected"])',
+    "this.#enter(promises, DECIDING.race)",
     "promises",
-    /reminder 0 has not ended/,
-    "runSafeKinds",
+    /reminder 0 (has not ended|is listed as failed)/,
+    "runShortKinds",
   ],
-  "46: the loser of Promise.race fails the run": [
+  "46: a swallowed message fails the run": [
     "execution.ts",
-    "this.#invocation.checkWaits();",
-    "",
+    "mayWait ? this.#invocation.swallowed.next() : undefined",
+    "undefined",
     /swallower is listed as done/,
-    "runSafeKinds",
+    "runShortKinds",
   ],
   "47: a wrong use of step fails the run": [
     "invocation.ts",
     "this.#misused(error);",
     "return Promise.reject(error);",
     /misuse is listed as done/,
-    "runSafeKinds",
-  ],
-  "48: a run keeps the rules of its start": [
-    "rule_sets.ts",
-    "stored === own.name",
-    "true",
-    /earlier is listed as cancelled/,
-    "runSafeKinds",
+    "runShortKinds",
   ],
   "49: each replay gets the same time": [
     "invocation.ts",
     "this.#values.now()",
     "this.#context.scope.wallClock()",
     /its stamp/,
-    "runSafeKinds",
+    "runShortKinds",
   ],
   "49: and the same random numbers": [
     "invocation.ts",
     "this.#values.random()",
     "this.#context.scope.random()",
     /its stamp/,
-    "runSafeKinds",
+    "runShortKinds",
   ],
   "50: a second start needs the same input": [
     "values.ts",
     "isDeepStrictEqual(one, other)",
     "true",
     /causes no RunConflictError/,
-    "runSafeKinds",
+    "runShortKinds",
   ],
   "51: a message needs a run": [
     "client.ts",
-    "checksIds && options.early !== true",
+    "options.early !== true",
     "false",
     /causes no WorkflowError/,
-    "runSafeKinds",
+    "runShortKinds",
   ],
 };
 
