@@ -9,6 +9,8 @@ type Target = Pick<Postgres, "url" | "port">;
 export class DatabaseAddress implements AsyncDisposable {
   /** Returns the time for which the next bytes of a client are held back, with all that follow them, in ms. */
   delay: () => number = () => 0;
+  /** Number of times that a client has sent bytes after an answer. */
+  roundTrips = 0;
   #target: Target;
   #isOpen = true;
   readonly #sockets = new Set<Socket>();
@@ -72,6 +74,7 @@ export class DatabaseAddress implements AsyncDisposable {
     if (!this.#isOpen) return void near.destroy();
     const far = connect(this.#target.port, "127.0.0.1");
     this.#passing.add(near);
+    let last: Socket = far;
     for (const [from, to] of [[near, far], [far, near]] as const) {
       const end = (): void => {
         if (!this.#passing.delete(near)) return;
@@ -82,6 +85,8 @@ export class DatabaseAddress implements AsyncDisposable {
       from.on("error", () => {}).on("end", end).on("close", end)
         .on("close", () => this.#sockets.delete(from))
         .on("data", (data) => {
+          if (from === near && last === far) this.roundTrips++;
+          last = from;
           const pass = (): boolean => this.#passing.has(near) && to.write(data);
           const delay = from === near ? this.delay() : 0;
           if (delay === 0) return void pass();

@@ -2,14 +2,11 @@ import { assertEquals, assertRejects, assertThrows } from "@std/assert";
 import { systemClock } from "@devts/routing/clock";
 import pg from "pg";
 import postgresJs from "postgres";
-// @ts-types="postgres"
-import postgresJs3 from "postgres-3";
 import { Log } from "../../node/tests/_support.ts";
-import { Postgres, POSTGRES_BIN, sql } from "./_server.ts";
+import { Postgres, POSTGRES_BIN } from "./_server.ts";
 import { clientDriver, type Driver, type PostgresClient } from "./driver.ts";
 import { PassingError } from "./failures.ts";
 import { postgres } from "./mod.ts";
-import { until } from "./tests/_trial.ts";
 
 const { signal } = new AbortController();
 
@@ -21,14 +18,6 @@ function driverOf(client: PostgresClient): Driver {
 async function write(client: PostgresClient): Promise<unknown> {
   const driver = driverOf(client);
   return await driver.commit?.("pg_current_xact_id() is not null", [], signal);
-}
-
-/** Leaves a sound connection in the pool, and then one in a failed transaction. */
-async function leakFailed(pool: postgresJs.Sql): Promise<void> {
-  const [sound, leaked] = [await pool.reserve(), await pool.reserve()];
-  await assertRejects(() => leaked.unsafe("begin; select 1 / 0"));
-  sound.release();
-  leaked.release();
 }
 
 Deno.test("an unchecked statement is not resent into the application's next transaction", async () => {
@@ -74,82 +63,52 @@ Deno.test("a pool that cannot report an open transaction is refused", () => {
 });
 
 Deno.test({
-  name: "a driver that hides the state of its connections",
+  name: "a wrapper that hides the state of its connections",
   ignore: !POSTGRES_BIN,
   async fn(test) {
     await using server = await Postgres.start();
-    const step = (
-      name: string,
-      run: (pool: postgresJs.Sql) => Promise<void>,
-    ): Promise<boolean> =>
-      test.step(name, async () => {
-        // Version 4 closes a connection that is released with an open transaction.
-        const pool = postgresJs3(server.url, { max: 2 });
-        await run(pool).finally(() => pool.end({ timeout: 0.1 }));
-      });
+    await using stack = new AsyncDisposableStack();
+    async function connect(): Promise<pg.Client> {
+      const client = stack.adopt(new pg.Client(server.url), (one) => one.end());
+      await client.connect();
+      return client;
+    }
+    const [sound, leaked] = [await connect(), await connect()];
+    let sent = 0;
+    const alternating: PostgresClient = {
+      query: (text, values) =>
+        (sent++ % 2 ? sound : leaked).query(text, values),
+    };
 
-    await step("ends a leak that has read pg_stat_activity", async (pool) => {
-      const [leaked] = [await pool.reserve(), await pool.reserve()];
-      await leaked.unsafe(
-        "begin; table pg_stat_activity; select pg_sleep(0.1)",
-      );
-      leaked.release();
-      await assertRejects(() => write(pool));
-      const open = "select from pg_locks where locktype = 'transactionid'";
-      await until(async () => (await sql(server.url, open)).length === 0);
+    await test.step("sees a leak", async () => {
+      await leaked.query("begin");
+      await assertRejects(() => write(alternating), Error, "in a transaction");
     });
 
-    for (const kind of ["pool", "wrapper"]) {
-      const clientOf = (pool: postgresJs.Sql): PostgresClient =>
-        kind === "pool"
-          ? pool
-          : { unsafe: (text, values) => pool.unsafe(text, values) };
+    await test.step("reads and commits beside a failed leak", async () => {
+      await assertRejects(() => leaked.query("select 1 / 0"));
+      for (const n of [1, 2, 3]) {
+        const rows = await driverOf(alternating).query(
+          `select ${n} as n`,
+          [],
+          signal,
+        );
+        assertEquals(rows, [{ n }]);
+      }
+      assertEquals(await write(alternating), [{ result: true }]);
+    });
 
-      await step(`reads beside a failed leak in a ${kind}`, async (pool) => {
-        await leakFailed(pool);
-        for (const n of [1, 2, 3]) {
-          const [row] = await driverOf(clientOf(pool)).query(
-            `select ${n} as n`,
-            [],
-            signal,
-          );
-          assertEquals(row, { n });
-        }
-      });
-
-      await step(`commits beside a failed leak in a ${kind}`, async (pool) => {
-        await leakFailed(pool);
-        assertEquals(await write(clientOf(pool)), [{ result: true }]);
-      });
-
-      await step(
-        `sees a leak that began while the write waited in a ${kind}`,
-        async (pool) => {
-          const client = clientOf(pool);
-          assertEquals(await write(client), [{ result: true }]);
-          const [leaked] = [await pool.reserve(), await pool.reserve()];
-          const written = write(client);
-          await leaked.unsafe("begin");
-          leaked.release();
-          await assertRejects(() => written);
-        },
-      );
-    }
-
-    await step(
-      "retries a write whose check reaches another database",
-      async (pool) => {
-        // A second check would find a committed transaction with that id.
-        let checks = 0;
-        const unsafe = (text: string): PromiseLike<unknown> =>
-          pool.unsafe(
-            text.replace(
-              /status\('\d+/,
-              (id) => checks++ === 0 ? `${id}000` : id,
-            ),
-          );
-        await assertRejects(() => write({ unsafe }), PassingError, "failover");
-      },
-    );
+    await test.step("retries a write whose check reaches another database", async () => {
+      // A second check would find a committed transaction with that id.
+      let checks = 0;
+      const query = (text: string): Promise<unknown> =>
+        sound.query(
+          text.replace(
+            /status\('\d+/,
+            (id) => checks++ === 0 ? `${id}000` : id,
+          ),
+        );
+      await assertRejects(() => write({ query }), PassingError, "failover");
+    });
   },
 });

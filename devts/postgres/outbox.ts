@@ -118,13 +118,6 @@ export class PostgresOutbox implements Outbox {
     if (typeof identity === "string") {
       await this.#checkIdentity(queue, identity);
     }
-    if (transaction.hazard) {
-      warnOnce(
-        { logger },
-        transaction.hazard,
-        `a transaction can commit its rows without what it adds to "${queue}": ${transaction.hazard}`,
-      );
-    }
     if (transaction.isAutocommit()) {
       warnOnce(
         { logger },

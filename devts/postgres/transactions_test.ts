@@ -1,5 +1,5 @@
 /** Adds jobs in the transactions of the real libraries. Their types are those that applications have. */
-import { assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { assertEquals, assertRejects, assertThrows } from "@std/assert";
 import { drizzle as drizzlePg } from "drizzle-orm/node-postgres";
 import { drizzle as drizzleJs } from "drizzle-orm/postgres-js";
 import knex from "knex";
@@ -7,10 +7,12 @@ import { CamelCasePlugin, Kysely, PostgresDialect } from "kysely";
 import pg from "pg";
 import postgresJs from "postgres";
 import { Sequelize } from "sequelize";
+import { DataSource } from "typeorm";
 import { createNode } from "@devts/devts";
 import { Log } from "../../node/tests/_support.ts";
 import { jobs } from "../jobs/mod.ts";
 import { prismaClient, type PrismaTransaction } from "./_prisma.ts";
+import { prisma8 } from "./_prisma_8.ts";
 import { Postgres, POSTGRES_BIN } from "./_server.ts";
 import { postgres, type PostgresTransaction } from "./mod.ts";
 
@@ -24,7 +26,9 @@ interface Library {
   close(): PromiseLike<unknown>;
 }
 
-const LIBRARIES: Readonly<Record<string, (url: string) => Library>> = {
+const LIBRARIES: Readonly<
+  Record<string, (url: string) => Library | Promise<Library>>
+> = {
   "pg"(connectionString) {
     const pool = new pg.Pool({ connectionString });
     const transact: Library["transact"] = async (work) => {
@@ -44,13 +48,29 @@ const LIBRARIES: Readonly<Record<string, (url: string) => Library>> = {
     const sql = postgresJs(url, { transform: postgresJs.camel });
     return { transact: (work) => sql.begin(work), pool: sql, close: sql.end };
   },
-  "Prisma"(url) {
+  "Prisma 7"(url) {
     const prisma = prismaClient(url);
     return {
       transact: (work) =>
         prisma.$transaction((tx: PrismaTransaction) => work(tx)),
       pool: prisma,
       close: () => prisma.$disconnect(),
+    };
+  },
+  "Prisma 8"(url) {
+    const db = prisma8(url);
+    return {
+      transact: (work) => db.transaction((tx) => work(tx)),
+      close: () => db.close(),
+    };
+  },
+  async "TypeORM"(url) {
+    const db = await new DataSource({ type: "postgres", driver: pg, url })
+      .initialize();
+    return {
+      transact: (work) => db.transaction((manager) => work(manager)),
+      pool: db,
+      close: () => db.destroy(),
     };
   },
   "Drizzle on pg"(url) {
@@ -116,7 +136,7 @@ Deno.test({
         const storage = postgres(server.url);
         const node = stack.use(createNode({ cluster: name, storage, logger }));
         const mails = node.use("mails", jobs());
-        const { transact, pool, close } = connect(server.url);
+        const { transact, pool, close } = await connect(server.url);
         stack.defer(async () => void await close());
         const add = async (transaction: PostgresTransaction): Promise<void> => {
           await mails.add(data, { id: "$1?'", transaction });
@@ -147,6 +167,12 @@ Deno.test({
           );
         });
         assertEquals([await stored(), warnings()], [[data, 1, 2], []]);
+        let ended: PostgresTransaction = { query: () => Promise.resolve() };
+        await transact((transaction) =>
+          Promise.resolve(void (ended = transaction))
+        );
+        // A client of pg is a connection, and no transaction.
+        if (name !== "pg") await assertRejects(() => add(ended));
         if (!pool) return;
         await add(pool);
         assertEquals(
@@ -156,19 +182,29 @@ Deno.test({
       });
     }
 
-    await test.step("Drizzle on pg warns of a transaction that has ended", async () => {
-      const logger = new Log();
-      const storage = postgres(server.url);
-      await using node = createNode({ cluster: "ended", storage, logger });
-      await using stack = new AsyncDisposableStack();
-      const db = drizzlePg(server.url);
-      stack.defer(() => db.$client.end());
-      const transaction = await db.transaction((tx) => Promise.resolve(tx));
-      await node.use("mails", jobs()).add(1, { transaction });
-      assertMatch(logger.of("warn").join(), /was committed at once/);
+    await test.step("postgres.js before version 4 is refused", async () => {
+      await using node = createNode({
+        cluster: "old",
+        storage: postgres(server.url),
+        logger: new Log(),
+      });
+      const old = Object.assign(postgresJs(server.url), { batch: undefined });
+      assertThrows(() => postgres(old), TypeError, "needs version 4");
+      const queue = node.use("mails", jobs<null>({ attempts: 1 }));
+      await assertRejects(
+        () => queue.add(null, { transaction: old }),
+        TypeError,
+        "needs version 4",
+      );
+      queue.work((_, { once }) => once(drizzleJs(old), () => {}));
+      await assertRejects(
+        async () => queue.result(await queue.add(null)),
+        Error,
+        "needs version 4",
+      );
     });
 
-    await test.step("Drizzle on pg warns of query_timeout", async () => {
+    await test.step("Drizzle on pg is refused with query_timeout, except in once", async () => {
       const logger = new Log();
       const storage = postgres(server.url);
       await using node = createNode({ cluster: "timed", storage, logger });
@@ -177,9 +213,18 @@ Deno.test({
         connection: { connectionString: server.url, "query_timeout": 120_000 },
       });
       stack.defer(() => db.$client.end());
-      const mails = node.use("mails", jobs());
-      await db.transaction((transaction) => mails.add(1, { transaction }));
-      assertMatch(logger.of("warn").join(), /Use `statement_timeout`/);
+      const mails = node.use("mails", jobs<number>());
+      await assertRejects(
+        () => db.transaction((transaction) => mails.add(1, { transaction })),
+        TypeError,
+        "Use `statement_timeout`",
+      );
+      const first = node.use("first", jobs<null, string>());
+      first.work((_, { once }) =>
+        once(db, (transaction) => mails.add(2, { transaction }))
+      );
+      const id = await first.result(await first.add(null));
+      assertEquals((await mails.get(id))?.data, 2);
     });
   },
 });

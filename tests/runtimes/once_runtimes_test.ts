@@ -1,5 +1,5 @@
 /**
- * The promises of `once` with the npm package: in Node.js, for `Bun.SQL`, and for postgres.js 3.
+ * The promises of `once` with the npm package: in Node.js, and for `Bun.SQL`.
  * The commands are in the variable RUNTIMES: `RUNTIMES=node,bun`. `deno task npm` has to come first.
  */
 import { assert } from "@std/assert";
@@ -15,9 +15,14 @@ const runtimes = Deno.env.get("RUNTIMES")?.split(",") ?? [];
 const bun = runtimes.find((one) => one.endsWith("bun"));
 const node = runtimes.findLast((one) => one.endsWith("node"));
 
-const LATEST =
-  "pg@8.23.1 postgres@4.4.0 drizzle-orm@0.45.4 kysely@0.29.10 knex@3.3.0 sequelize@6.37.8";
+const LATEST = [
+  "pg@8.23.1 postgres@4.4.0 drizzle-orm@0.45.4 kysely@0.29.10 knex@3.3.0 sequelize@6.37.8 typeorm@1.1.4",
+  "@prisma/client@7.10.1 @prisma/adapter-pg@7.10.1 temporal-polyfill@1",
+  "@prisma/orm-postgres@8.1.0 @prisma/orm-framework@8.1.0 @prisma/orm-family-sql@8.1.0 @prisma/orm-target-postgres@8.1.0",
+].join(" ");
 const FILES = [
+  "_prisma",
+  "_prisma_8",
   "_proxy",
   "tests/_libraries",
   "tests/_program",
@@ -43,7 +48,6 @@ async function run(
 function test(
   name: string,
   runtime: string | undefined,
-  packages: string,
   libraries: readonly string[],
 ): void {
   const isPooled = libraries.includes("Bun.SQL");
@@ -74,7 +78,7 @@ function test(
         "install",
         ...flags,
         new URL("dist", ROOT).pathname,
-        ...packages.split(" "),
+        ...LATEST.split(" "),
       );
       const server = stack.use(await Postgres.start());
       const poolers = isPooled
@@ -95,8 +99,8 @@ function test(
   });
 }
 
-test("Bun.SQL, also through PgBouncer", bun, LATEST, ["Bun.SQL"]);
-test("the libraries in Node.js", node, LATEST, [
+test("Bun.SQL, also through PgBouncer", bun, ["Bun.SQL"]);
+test("the libraries in Node.js", node, [
   "pg",
   "postgres.js",
   "Drizzle on pg",
@@ -104,8 +108,7 @@ test("the libraries in Node.js", node, LATEST, [
   "Kysely",
   "Knex",
   "Sequelize",
-]);
-test("postgres.js 3", node, LATEST.replace(/postgres@\S+/, "postgres@3.4.13"), [
-  "postgres.js",
-  "Drizzle on postgres.js",
+  "Prisma 7",
+  "Prisma 8",
+  "TypeORM",
 ]);

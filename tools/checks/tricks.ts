@@ -10,7 +10,9 @@
  * - `watched_promise.ts` notices an `await` by a getter, to report failures that nobody awaits.
  * - `shared_callbacks.ts` recognizes `Promise.race` by the callbacks that it passes to `then`, only to refuse a swallowed message.
  * - `pg_pool.ts` removes broken connections from a pool of pg by private methods, as Drizzle never releases them.
- * - `libraries/pg.ts` recognizes the `begin`, `commit` and `rollback` of an ORM by their text, as no ORM announces them.
+ * - `libraries/sql.ts` reads the pool and the text of a query from its fields, which `Bun.SQL` keeps under symbols.
+ * - `libraries/orms.ts` wraps the request handler of Prisma 7, which sends the requests of one tick in one async context, and reads its open savepoints.
+ * - `held_connection.ts` recognizes the `begin`, `commit` and `rollback` of an ORM by their text, as no ORM announces them.
  * - `jobs/rows.ts` marks a cancelled job by the text of its error, which is a stored format.
  *
  * @module
@@ -92,22 +94,16 @@ export const ALLOWED: readonly Allowed[] = [
     "`exitOnSignal` stops web servers that nobody has passed to it. Alternative: its option `stopServers`.",
   ],
   [
-    "devts/postgres/once/pool_guard.ts",
+    "devts/postgres/libraries/loan.ts",
     "patch",
     1,
-    "`once` refuses statements on the pool, and no library has a hook for that.",
+    "`once` gates the connection that a pool lends to an ORM, and refuses statements on that pool. No library has a hook for either.",
   ],
   [
-    "devts/postgres/libraries/sql.ts",
+    "devts/postgres/libraries/pg.ts",
     "patch",
-    4,
-    "postgres.js 3 could leave the `begin` of `once` open, and report a rollback as a commit. So `once` reserves a connection, sends `begin` there once it is idle, watches it, and sends `commit` unprepared.",
-  ],
-  [
-    "devts/postgres/libraries/drizzle.ts",
-    "patch",
-    1,
-    "Only through the session of its transaction can `once` stop the late statements of Drizzle.",
+    2,
+    "Prisma 8 recognizes its connections by their identity, so the gate cannot be a stand-in.",
   ],
   [
     "node/objects/owner/store/pauses.ts",

@@ -17,7 +17,10 @@ import {
 import pg from "pg";
 import postgresJs from "postgres";
 import { Sequelize, type Transaction as SequelizeTx } from "sequelize";
+import { DataSource, type EntityManager } from "typeorm";
 import type { Once, OnceOptions } from "../../jobs/mod.ts";
+import { prismaClient, type PrismaTransaction } from "../_prisma.ts";
+import { prisma8, type Prisma8Transaction, runIn } from "../_prisma_8.ts";
 import type { TransactionOf } from "../once/begin.ts";
 
 /** A transaction, or a savepoint. */
@@ -49,7 +52,10 @@ export type Settings =
   };
 
 /** `isPooled` is true behind a PgBouncer, which may not know named statements. */
-export type Connect = (settings: Settings, isPooled?: boolean) => Connected;
+export type Connect = (
+  settings: Settings,
+  isPooled?: boolean,
+) => Connected | Promise<Connected>;
 
 /** Compiles only if a transaction has exactly this type. */
 export function typed<T>(): <U>(
@@ -100,7 +106,7 @@ export function connectedSql(sql: postgresJs.Sql): Connected {
     sql,
     (tx, text) => typed<postgresJs.TransactionSql>()(tx)`${tx.unsafe(text)}`,
     () => sql.end({ timeout: 0.1 }),
-    // Only postgres.js 4 has `batch`, and a nested `begin`. Drizzle uses its `savepoint`.
+    // Only postgres.js has `batch`, and a nested `begin`. Drizzle uses its `savepoint`.
     (tx, work) =>
       "batch" in tx && "begin" in tx && typeof tx.begin === "function"
         ? tx.begin(work)
@@ -205,10 +211,7 @@ export const LIBRARIES = {
       (tx, work) => tx.transaction(work),
     );
   },
-  "Kysely"(settings) {
-    const pool = new pg.Pool(settings);
-    return kyselyOn(pool, { pool });
-  },
+  "Kysely": (settings) => kyselyOn(new pg.Pool(settings), {}),
   "Knex"({ max, connectionTimeoutMillis = 60_000, ...connection }) {
     const db = knex({
       client: "pg",
@@ -234,16 +237,50 @@ export const LIBRARIES = {
       (transaction, work) => db.transaction({ transaction }, work),
     );
   },
+  "Prisma 7"(settings) {
+    const prisma = prismaClient(settings.connectionString, settings);
+    return connected(
+      prisma,
+      (tx, text) => typed<PrismaTransaction>()(tx).$executeRawUnsafe(text),
+      () => prisma.$disconnect(),
+      (tx, work) => tx.$transaction(work),
+    );
+  },
+  "Prisma 8"(settings, isPooled?) {
+    // The pool that Prisma opens has no such option, and sends a startup parameter that PgBouncer 1.18 refuses.
+    const pool = settings.query_timeout || isPooled
+      ? new pg.Pool(settings)
+      : null;
+    const db = prisma8(pool ?? settings.connectionString, settings.max);
+    return connected(
+      db,
+      (tx, text) => runIn(typed<Prisma8Transaction>()(tx), text),
+      () => db.close().then(() => pool?.end()),
+      (tx, work) => tx.transaction(work),
+    );
+  },
+  async "TypeORM"({ connectionString: url, ...extra }) {
+    const db = await new DataSource({
+      type: "postgres",
+      driver: pg,
+      url,
+      extra,
+    }).initialize();
+    return connected(
+      db,
+      (tx, text) => typed<EntityManager>()(tx).query(text),
+      () => db.destroy(),
+      (tx, work) => tx.transaction(work),
+    );
+  },
 } satisfies Record<string, Connect>;
 
 /** Setups in which statements take another way to their connection. */
 export const VARIANTS = {
   "Drizzle with replicas": (settings) => drizzleOnPg(settings, true),
-  "Kysely without its pool"(settings) {
-    const pool = new pg.Pool(settings).on("error", () => {});
-    // Kysely hides its connections, so only the application can do this.
-    pool.on("connect", (client) => client.on("error", () => {}));
-    return kyselyOn(pool, {});
+  "Kysely with the option pool"(settings) {
+    const pool = new pg.Pool(settings);
+    return kyselyOn(pool, { pool });
   },
   "Sequelize with CLS"(settings) {
     const store = new AsyncLocalStorage<Map<string, unknown>>();

@@ -52,6 +52,7 @@ export async function until(
 export class Trial {
   readonly setup: Setup;
   readonly warnings: string[] = [];
+  readonly errors: string[] = [];
   readonly node;
   /** Ends the functions that hang. */
   readonly closing = Promise.withResolvers<void>();
@@ -65,20 +66,26 @@ export class Trial {
     ((once: Once, signal: AbortSignal) => Promise<unknown>)[] = [];
   #library: Connected;
 
-  private constructor(setup: Setup, address: DatabaseAddress) {
+  private constructor(
+    setup: Setup,
+    address: DatabaseAddress,
+    library: Connected,
+  ) {
     const { url, poolerUrl, lite } = this.setup = setup;
     const warn = (line: string): void => void this.warnings.push(line);
     this.address = address;
     this.#admin = lite ?? new pg.Pool({ connectionString: url });
-    this.#library = setup.connect(
-      { connectionString: address.url, max: 3 },
-      Boolean(poolerUrl),
-    );
+    this.#library = library;
     this.node = createNode({
       cluster: crypto.randomUUID(),
       storage: (setup.postgres ?? postgres)(lite ?? poolerUrl ?? url),
       transport: memory(),
-      logger: { debug() {}, info() {}, warn, error: warn },
+      logger: {
+        debug() {},
+        info() {},
+        warn,
+        error: (line) => void this.errors.push(line),
+      },
     });
     this.#queue = this.node.use(
       "calls",
@@ -95,7 +102,11 @@ export class Trial {
       url,
       port: Number(new URL(url).port),
     });
-    const trial = new Trial(setup, address);
+    const library = await setup.connect(
+      { connectionString: address.url, max: 3 },
+      Boolean(setup.poolerUrl),
+    );
+    const trial = new Trial(setup, address, library);
     await trial.sql(`do $$ begin
       if to_regrole('tenant') is not null then return; end if;
       create role tenant;
@@ -119,7 +130,7 @@ export class Trial {
   /** Replaces the pool, and empties the table. */
   async reset(settings: Partial<Settings> = {}): Promise<void> {
     await this.#library.close();
-    this.#library = this.setup.connect({
+    this.#library = await this.setup.connect({
       connectionString: this.address.url,
       max: 3,
       ...settings,

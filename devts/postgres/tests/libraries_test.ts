@@ -11,6 +11,7 @@ import Cursor from "pg-cursor";
 import postgresJs from "postgres";
 import { Sequelize } from "sequelize";
 import { propertiesOf } from "@devts/node/internal";
+import { prisma8 } from "../_prisma_8.ts";
 import { DatabaseAddress } from "../_proxy.ts";
 import { Postgres, POSTGRES_BIN } from "../_server.ts";
 import type { TransactionOf } from "../once/begin.ts";
@@ -25,11 +26,12 @@ const SELL = "insert into sales values ('a')";
 const SLEEP = "select pg_sleep(600)";
 const ROWS = "select generate_series(1, 9)";
 
-/** Aborts a function at its pause, and resumes it after the rollback. It must then fail, and its backend must live. */
+/** Aborts a function at its pause, and resumes it after the rollback. It must then fail. */
 async function abortAtPause<D>(
   trial: Trial,
   database: D,
   work: (tx: TransactionOf<D>, pause: () => Promise<void>) => Promise<unknown>,
+  backend: "idle" | "gone" = "idle",
 ): Promise<void> {
   const paused = Promise.withResolvers<void>();
   const resumed = Promise.withResolvers<void>();
@@ -45,38 +47,16 @@ async function abortAtPause<D>(
   await call.abort();
   await assertRejects(() => call.result);
   await until(
-    () => trial.open(`pid = ${holder?.pid} and state = 'idle'`),
+    async () => {
+      const [row] = await trial.sql(
+        `select state from pg_stat_activity where pid = ${holder?.pid}`,
+      );
+      return (row?.state ?? "gone") === backend;
+    },
     2_000,
   ).finally(resumed.resolve);
   await assertRejects(async () => await ended);
   assertEquals(await trial.sold(), "");
-}
-
-/** Aborts the function of a wrapper after its connection has begun another transaction, which must still commit. */
-async function abortAfterReuse(
-  trial: Trial,
-  transaction: unknown,
-  run: (text: string) => Promise<unknown>,
-): Promise<void> {
-  const begun = Promise.withResolvers<void>();
-  const resumed = Promise.withResolvers<void>();
-  const wrapper = {
-    transaction: (work: (tx: unknown) => unknown): unknown => work(transaction),
-  };
-  const call = trial.job((once) =>
-    once(wrapper, () => {
-      begun.resolve();
-      return resumed.promise;
-    })
-  );
-  await begun.promise;
-  await run(`rollback; begin; ${SELL}`);
-  await call.abort();
-  await assertRejects(() => call.result);
-  resumed.resolve();
-  await run("commit");
-  assertEquals(await trial.sold(), "a");
-  await trial.reset();
 }
 
 /** Runs `once` with a database whose `transaction` sends a statement of its own after the function. */
@@ -142,7 +122,7 @@ Deno.test({
     const trial = await Trial.start({ name: "pg", connect: LIBRARIES.pg, url });
     stack.defer(() => trial.close());
 
-    await test.step("a commit adds no listener, and a statement after it does not end the process", async () => {
+    await test.step("a commit adds no listener, and a statement after it is logged as an error", async () => {
       const resumed = Promise.withResolvers<void>();
       const before = process.listenerCount("unhandledRejection");
       let late: Promise<unknown> | undefined;
@@ -155,15 +135,16 @@ Deno.test({
       resumed.resolve();
       assertEquals(await trial.sold(), "");
       await assertRejects(async () => await late);
+      assertMatch(trial.errors.join(), /that statement is lost/);
     });
 
-    await test.step("an abort closes a stream of Kysely", () =>
+    await test.step("an abort closes the connection of an open stream of Kysely", () =>
       abortAtPause(trial, kysely, async (tx, pause) => {
         await raw.raw(SELL).execute(tx);
         for await (const _ of tx.selectFrom("sales").selectAll().stream(1)) {
           await pause();
         }
-      }));
+      }, "gone"));
 
     await test.step("an abort closes a cursor or a copy of postgres.js", async () => {
       await abortAtPause(trial, sql, async (tx, pause) => {
@@ -192,25 +173,22 @@ Deno.test({
         await refused;
       }));
 
-    await test.step("an abort terminates no backend of Kysely, and warns", async () => {
+    await test.step("an abort terminates a backend of Kysely that ignores a cancellation", async () => {
       const call = trial.job((once) =>
-        once(kysely, (tx) =>
-          raw`do 'begin loop begin
-          while not exists (select from sales) loop perform pg_sleep(0.1); end loop; return;
-        exception when query_canceled then null; end; end loop; end'`.execute(
-            tx,
-          ))
+        once(
+          kysely,
+          (tx) =>
+            raw`do 'begin loop begin perform pg_sleep(600); exception when query_canceled then null; end; end loop; end'`
+              .execute(tx),
+        )
       );
       await trial.sleeping();
       await call.abort();
-      await until(() => trial.warnings.join().includes("cannot cancel"));
-      await trial.sql(SELL);
       await assertRejects(() => call.result);
-      assertEquals(await trial.sold(), "a");
-      await trial.reset();
+      assertEquals(await trial.sold(), "");
     });
 
-    await test.step("an abort frees the locks of a wrapper, whose rollback waits for the function", async () => {
+    await test.step("an abort frees the locks of a wrapper", async () => {
       // The address of the trial has idle connections, which a cut would end too.
       const address = stack.use(await DatabaseAddress.of(server));
       const pool = stack.adopt(
@@ -242,7 +220,7 @@ Deno.test({
             isSold = true;
             await resumed.promise;
             late.resolve(tx.query(SELL));
-          }, isSilent ? { pool } : {})
+          })
         );
         await until(() => isSold);
         if (isSilent) address.silence();
@@ -254,28 +232,6 @@ Deno.test({
         await assertRejects(() => late.promise);
         assertEquals(await trial.sold(), "");
       }
-      assert(trial.warnings.join().includes("connection of a wrapper"));
-    });
-
-    await test.step("an abort spares the next transaction on a connection that a wrapper has given up", async () => {
-      const client = await newPool().connect();
-      await client.query("begin");
-      await abortAfterReuse(trial, client, (text) => client.query(text))
-        .finally(() => client.release());
-    });
-
-    await test.step("so does an abort in a wrapper of Sequelize, which rewrites dollar signs", async () => {
-      const db = stack.adopt(
-        new Sequelize(url, { logging: false, dialectModule: pg }),
-        (one) => one.close(),
-      );
-      const transaction = await db.transaction();
-      await abortAfterReuse(
-        trial,
-        transaction,
-        (text) => db.query(text, { transaction }),
-      )
-        .finally(() => transaction.rollback());
     });
 
     await test.step("a late rejection with a value that has no string form is logged", async () => {
@@ -299,11 +255,31 @@ Deno.test({
       );
     });
 
-    await test.step("the option pool takes only a pool of pg", async () => {
-      const call = trial.job((once) =>
-        once(kysely, () => {}, { pool: kysely })
-      );
-      await assertRejects(() => call.result, TypeError, "the option pool");
+    await test.step("the option pool takes only the pool of a driver", async () => {
+      const db = new Kysely({
+        dialect: new PostgresDialect({ pool: newPool() }),
+      });
+      const call = trial.job((once) => once(db, () => {}, { pool: db }));
+      await assertRejects(() => call.result, TypeError, "Pass the pool of pg");
+    });
+
+    await test.step("Prisma 8 finds its connection as it has left it", async () => {
+      const pool = newPool();
+      const db = stack.adopt(prisma8(pool), (one) => one.close());
+      const states = new Set<string>();
+      for (const item of ["a", "b", "c"]) {
+        await trial.job((once) =>
+          once(db, (tx) => tx.orm.public.Sale.create({ item }))
+        ).result;
+        const client = await pool.connect();
+        states.add(
+          [client.listenerCount("error"), Object.hasOwn(client, "query")]
+            .join(),
+        );
+        client.release();
+      }
+      assertEquals([states.size, await trial.sold()], [1, "a b c"]);
+      await trial.reset();
     });
 
     await test.step("a failure interrupts the only connection of a pool that the storage shares", async () => {
@@ -339,20 +315,6 @@ Deno.test({
       await check(single, single, (tx) => tx.unsafe(SLEEP).execute());
     });
 
-    await test.step("begin shares the round trip of the claim, unless the application has replaced query()", async () => {
-      const pool = newPool();
-      const client = await pool.connect();
-      let trips = 0;
-      assert(client instanceof pg.Client);
-      client.connection.on("readyForQuery", () => trips++);
-      client.release();
-      await trial.job((once) => once(drizzle(pool), () => {})).result;
-      assertEquals(trips, 2);
-      client.query = client.query.bind(client);
-      await trial.job((once) => once(drizzle(pool), () => {})).result;
-      assertEquals(trips, 2 + 3);
-    });
-
     await test.step("a statement of a wrapper before the claim is in the transaction", async () => {
       const db = drizzle(newPool());
       const { transaction } = db;
@@ -375,6 +337,7 @@ Deno.test({
         knex({ client: "pg", connection: url, pool: { min: 0, max: 1 } }),
         (one) => one.destroy(),
       );
+      KNEX.poolOf(propertiesOf(db));
       await assertRejects(async () =>
         await KNEX.transact(propertiesOf(db), async ({ query, destroy }) => {
           await query("select pg_terminate_backend(pg_backend_pid())").finally(
@@ -459,9 +422,9 @@ Deno.test({
       assertEquals(await trial.sold(), "a b");
     });
 
-    await test.step("a subclass of the client sees `begin` if it binds `query`, and otherwise causes a warning", async () => {
+    await test.step("a subclass of the client sees `begin` and `commit`", async () => {
       for (const binds of [true, false]) {
-        let sees = false;
+        const seen: unknown[] = [];
         class Client extends pg.Client {
           constructor(config?: pg.ClientConfig) {
             super(config);
@@ -470,7 +433,7 @@ Deno.test({
         }
         Object.assign(Client.prototype, {
           query(this: Client, ...args: unknown[]): unknown {
-            sees ||= args[0] === "begin";
+            seen.push(args[0]);
             return Reflect.apply(pg.Client.prototype.query, this, args);
           },
         });
@@ -480,8 +443,8 @@ Deno.test({
         );
         await trial.job((once) => once(pool, () => {})).result;
         assertEquals(
-          [sees, /a subclass/.test(trial.warnings.join())],
-          [binds, !binds],
+          seen.filter((one) => one === "begin" || one === "commit"),
+          ["begin", "commit"],
         );
       }
     });
