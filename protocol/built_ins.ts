@@ -1,5 +1,5 @@
 /**
- * Dates, maps, sets, typed arrays and buffers as plain data, which all codecs and all released
+ * Dates, values of `Temporal`, maps, sets, typed arrays and buffers as plain data, which all codecs and all released
  * versions carry: a record with a single key, such as `{ "__Date__": 0 }`. This version decodes it
  * as what it was.
  */
@@ -23,8 +23,46 @@ const READERS: ReadonlyMap<string, (data: unknown) => unknown> = new Map([
   ["BigUint64Array", arrayOf(BigUint64Array, 8)],
 ]);
 const KEY = /^__([A-Z]\w*)__$/;
+/** The classes of `Temporal`. A value of one is a string under a key such as `__TemporalInstant__`. */
+export const TEMPORAL_CLASSES: readonly string[] = [
+  "Duration",
+  "Instant",
+  "PlainDate",
+  "PlainDateTime",
+  "PlainMonthDay",
+  "PlainTime",
+  "PlainYearMonth",
+  "ZonedDateTime",
+];
 /** Maximum depth. No codec accepts more, and an object that contains itself has no end. */
 const MAX_DEPTH = 64;
+
+/** The global `Temporal`, which some runtimes lack, and which a polyfill may add after this module has loaded. */
+interface Globals {
+  readonly Temporal?: Readonly<
+    Record<string, { from(text: string, options: object): unknown }>
+  >;
+}
+
+/** Returns the reader of a class. A runtime without `Temporal` has none for its values, and passes their records on. */
+function readerOf(name = ""): ((data: unknown) => unknown) | undefined {
+  const own = name.slice("Temporal".length);
+  if (!name.startsWith("Temporal") || !TEMPORAL_CLASSES.includes(own)) {
+    return READERS.get(name);
+  }
+  // The types of the runtime declare it even where it is missing.
+  const Class = (globalThis as unknown as Globals).Temporal?.[own];
+  return Class && ((data) => {
+    try {
+      // If the rules of a time zone have changed, the stored offset keeps the instant.
+      return typeof data === "string"
+        ? Class.from(data, { offset: "use" })
+        : undefined;
+    } catch {
+      return undefined;
+    }
+  });
+}
 
 /** A value as a record with a single key. */
 export interface StandIn {
@@ -38,6 +76,7 @@ export interface StandIn {
  */
 export function standInOf(value: object): StandIn | null {
   const name = Object.prototype.toString.call(value).slice(8, -1);
+  if (name.startsWith("Temporal.")) return temporalStandIn(value, name);
   // Instances of subclasses would arrive as something else.
   if (!READERS.has(name) || value.constructor?.name !== name) return null;
   const key = `__${name}__`;
@@ -57,16 +96,22 @@ export function standInOf(value: object): StandIn | null {
   }
 }
 
+function temporalStandIn(value: object, tag: string): StandIn | null {
+  const name = tag.replace(".", "");
+  const isExact = `Temporal.${value.constructor?.name}` === tag;
+  if (!isExact || !readerOf(name)) return null;
+  return { key: `__${name}__`, data: String(value) };
+}
+
 /** Returns the value for a record with a single key, or `undefined` if it is a plain one. */
 export function valueOfStandIn(key: string, data: unknown): unknown {
-  const name = KEY.exec(key)?.[1];
-  return name === undefined ? undefined : READERS.get(name)?.(data);
+  return readerOf(KEY.exec(key)?.[1])?.(data);
 }
 
 /** Returns true if a record with a single field would not arrive as a record. */
 export function hasReservedKey(record: Record<string, unknown>): boolean {
   return Object.keys(record).some((key) =>
-    record[key] !== undefined && READERS.has(KEY.exec(key)?.[1] ?? "")
+    record[key] !== undefined && readerOf(KEY.exec(key)?.[1])
   );
 }
 

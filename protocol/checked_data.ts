@@ -1,4 +1,4 @@
-import { toPlain } from "./built_ins.ts";
+import { TEMPORAL_CLASSES, toPlain } from "./built_ins.ts";
 import { findFault, type Judge } from "./data.ts";
 
 const CLASS = /an instance of (\w+)/;
@@ -17,17 +17,13 @@ const REMEDIES: ReadonlyMap<string | undefined, string> = new Map([
   ["Response", "send `await response.text()`"],
   ["Request", "send `await request.text()`"],
   ["File", "send new Uint8Array(await file.arrayBuffer())"],
-  // The classes of `Temporal`.
-  ...[
-    "Duration",
-    "Instant",
-    "PlainDate",
-    "PlainDateTime",
-    "PlainMonthDay",
-    "PlainTime",
-    "PlainYearMonth",
-    "ZonedDateTime",
-  ].map((name) => [name, "send its toJSON()"] as const),
+  // The runtime lacks the global `Temporal`.
+  ...TEMPORAL_CLASSES.map((name) =>
+    [
+      name,
+      "send its toJSON(), or load a polyfill as the global Temporal",
+    ] as const
+  ),
 ]);
 
 /**

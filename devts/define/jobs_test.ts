@@ -123,7 +123,7 @@ Deno.test("each job of a schedule gets its own defaults, and fails if the schema
   const [failed] = await Array.fromAsync(app.files.list("failed"));
   assertEquals(
     [failed?.error, seen.length],
-    ["its data is invalid: too late", count],
+    ["PermanentError: its data is invalid: too late", count],
   );
 });
 
@@ -226,21 +226,6 @@ Deno.test("add refuses data that is too deep for the job of onFailed", async () 
   assertEquals(await arrived.promise, data);
 });
 
-Deno.test("the log reports a failure that the queue of onFailed refuses", async () => {
-  const log = new Log();
-  await using node = newNode(log);
-  const cleanup = define.jobs("cleanup", () => {}, {
-    schema: z.unknown().refine(() => false),
-  });
-  const imports = define.jobs("imports", fail, { onFailed: () => cleanup });
-  const app = mount(node, { imports, cleanup });
-  await node.start();
-  await assertRejects(async () =>
-    app.imports.result(await app.imports.add(""))
-  );
-  assert(log.of("error").some((line) => line.includes("onFailed gets no job")));
-});
-
 Deno.test("mistakes in these options throw before the node starts", async () => {
   const [missing, news] = [define.jobs("missing", fail), define.topic("news")];
   let queue: object;
@@ -255,6 +240,7 @@ Deno.test("mistakes in these options throw before the node starts", async () => 
     "five fields": { schedules: { a: { cron: "daily" } } },
     "no time": { schedules: { a: { cron: "0 0 30 2 *" } } },
     "timezone": { schedules: { a: { cron: "@daily", timezone: "UTC" } } },
+    "its group must be": { schedules: { a: { cron: "@daily", group: "" } } },
     "its data is invalid": {
       schema: z.string(),
       schedules: { a: { cron: "@daily" } },

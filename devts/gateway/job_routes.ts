@@ -18,7 +18,7 @@ export async function addJob(
   const { data, options, id = request.ownId() } = await request.submission(
     route.data,
     route.options,
-    (options) => checkJob("Cannot add the job: ", options),
+    (options) => void checkJob("Cannot add the job: ", options, 0),
   );
   await demand("add this job", route.add, request.caller.user, data, options);
   const group = route.group &&

@@ -3,7 +3,7 @@ import { brand } from "@devts/node/internal";
 
 /** Says why a queue takes no further job. */
 export const QUEUE_FULL =
-  "the queue is full: its open jobs have reached maxJobs, or 256 MiB; add workers, raise maxJobs, or pass less data";
+  "the queue is full: its open and failed jobs have reached maxJobs, or 256 MiB; retry or remove failed jobs, add workers, or raise maxJobs";
 
 /** Says why a committed job cannot be changed yet. */
 export const WAITS_FOR_ROOM = `it waits in the outbox, as ${QUEUE_FULL}`;

@@ -18,8 +18,11 @@ const MAX_NAMES = 1_000;
 export class LocalSchedules {
   readonly declared: ReadonlyMap<string, Schedule> | null;
   readonly atStart = new Map<string, Schedule>();
+  /** Time at which this process has created the queue, in ms since 1970. */
+  readonly created: number;
+  /** `true` once this process has had a worker of the queue. */
+  hasWorked = false;
   readonly #scope: Pick<Scope, "logger" | "name" | "wallClock">;
-  readonly #created: number;
   /** Their names, and those that the log has warned of. */
   readonly #known = new Set<string>();
   #hasDeclared = false;
@@ -30,13 +33,13 @@ export class LocalSchedules {
   ) {
     this.declared = declared;
     this.#scope = scope;
-    this.#created = scope.wallClock();
+    this.created = scope.wallClock();
   }
 
   /** Notes that this process sets a schedule. Returns true if it first does so at its start. */
   add(name: string, schedule?: Schedule): boolean {
     const isAtStart = !this.#known.has(name) &&
-      this.#scope.wallClock() < this.#created + START;
+      this.#scope.wallClock() < this.created + START;
     if (this.#known.size < MAX_NAMES) this.#known.add(name);
     const isKept = isAtStart && this.#known.has(name) || this.atStart.has(name);
     if (schedule && isKept && this.declared) this.atStart.set(name, schedule);
@@ -47,10 +50,10 @@ export class LocalSchedules {
   /** Is called when a schedule adds a job that two servers have set at their start. */
   check(name: string, declaredAt: number): void {
     // A script may set the schedules, or a later deploy may have added this one.
-    if (!this.#hasDeclared || declaredAt >= this.#created) return;
+    if (!this.#hasDeclared || declaredAt >= this.created) return;
     const { logger, wallClock, name: queue } = this.#scope;
     const isKnown = this.#known.has(name) || this.#known.size >= MAX_NAMES;
-    if (isKnown || wallClock() < this.#created + START) return;
+    if (isKnown || wallClock() < this.created + START) return;
     this.#known.add(name);
     logger.warn(
       `the schedule ${

@@ -7,6 +7,7 @@ import {
   assertStringIncludes,
 } from "@std/assert";
 import pg from "pg";
+import { z } from "zod";
 import { backup } from "../backup/mod.ts";
 import { createNode } from "@devts/devts";
 import { inspect } from "@devts/devts/inspect";
@@ -14,6 +15,9 @@ import { TimeoutError } from "@devts/node/objects";
 import { eventually, Log } from "../../node/tests/_support.ts";
 import { run } from "../cli/_run.ts";
 import { JobError, type Jobs, jobs, type JobsOptions } from "../jobs/mod.ts";
+import { jobsWith } from "../jobs/jobs.ts";
+import type { DefinedRules } from "../jobs/options.ts";
+import { SIZES } from "../jobs/owner/sizes.ts";
 import { TestDatabase } from "./_database.ts";
 import { operationsIn } from "./_operations.ts";
 import { Postgres, POSTGRES_BIN, sql } from "./_server.ts";
@@ -51,7 +55,11 @@ class Shop extends AsyncDisposableStack {
     );
   }
 
-  async serve(options: JobsOptions = {}, callOnly = false) {
+  async serve(
+    options: JobsOptions = {},
+    callOnly = false,
+    defined: DefinedRules = {},
+  ) {
     const query = async (text: string, values: string[]): Promise<unknown> => {
       const names = operationsIn(values).map(([name]) => name);
       this.operations.push(...names);
@@ -70,7 +78,10 @@ class Shop extends AsyncDisposableStack {
     const node = this.use(
       createNode({ cluster: "shop", storage, logger: log }),
     );
-    const mails = node.use("mails", jobs<unknown, unknown>(options));
+    const mails = node.use(
+      "mails",
+      jobsWith<unknown, unknown>(options, SIZES, () => defined),
+    );
     await node.start({ listen: "tcp://127.0.0.1:0" });
     await mails.counts();
     return { node, log, mails };
@@ -124,6 +135,55 @@ Deno.test({
         await using shop = new Shop(database);
         await check(shop);
       });
+
+    await step(
+      "a job from SQL keeps the fields that the schema of an older owner strips",
+      async (shop) => {
+        const item = z.object({ name: z.string().trim() });
+        const schema = z.object({
+          n: z.int().default(1),
+          items: z.array(item),
+        });
+        const { mails } = await shop.serve({}, false, { schema });
+        await shop.add({ seats: 2, items: [{ name: " tea ", size: "L" }] });
+        assertEquals(await dataOf(mails), [
+          { n: 1, seats: 2, items: [{ name: "tea", size: "L" }] },
+        ]);
+        const seen = new Promise((resolve) => mails.work(resolve));
+        assertEquals(await seen, { n: 1, items: [{ name: "tea" }] });
+      },
+    );
+
+    await step(
+      "a job from SQL is refused if its group is empty, or would escape ratePerKey",
+      async (shop) => {
+        const ratePerKey = { limit: 1, window: 60_000 };
+        const { mails } = await shop.serve({ ratePerKey });
+        await shop.sql(
+          `select devts.add_group_job('shop', 'mails', g, to_jsonb(k), key => k)
+            from (values ('', 'empty'), ('acme', ''), ('acme', 'fine')) given (g, k)`,
+        );
+        assertEquals(await dataOf(mails), ["fine"]);
+        const rows = await shop.sql(
+          "select from devts.jobs where state = 'refused'",
+        );
+        assertEquals(rows.length, 2);
+      },
+    );
+
+    await step(
+      "a committed job waits in the outbox while failed ones fill the queue",
+      async (shop) => {
+        const { mails } = await shop.serve({ maxJobs: 1, attempts: 1 });
+        mails.work((data) => data === "bad" && Promise.reject(new Error("no")));
+        await assertRejects(async () => mails.result(await mails.add("bad")));
+        await shop.add("good", "id => 'good'");
+        const { waiting, failed } = await mails.counts();
+        assertEquals([waiting, failed], [1, 1]);
+        await mails.removeAll("failed");
+        assertEquals(await mails.result("good"), false);
+      },
+    );
 
     await step("an id and a key may have U+0000", async (shop) => {
       const { mails } = await shop.serve();

@@ -2,8 +2,15 @@
  * A clock for tests of applications. It sets only the time of day, and jumps from alarm to alarm. Timers, timeouts
  * and leases stay real: to simulate those costs a second for each hour.
  */
+import type { Duration, Instant } from "@devts/node";
 import { systemClock } from "@devts/routing/clock";
-import { quoted, TEST_TIME, type TimedScope } from "@devts/node/internal";
+import {
+  dateOf,
+  msOf,
+  quoted,
+  TEST_TIME,
+  type TimedScope,
+} from "@devts/node/internal";
 import { replaceGlobals, SIMULATION } from "./globals.ts";
 
 /** Number of turns of the event loop without work after which no message is under way in `memory()`. */
@@ -25,7 +32,7 @@ export interface TestClockOptions {
    *
    * @default {now}
    */
-  readonly start?: number | Date;
+  readonly start?: number | Instant;
   /**
    * Runs each job, message and step twice, as after a crash before its success was committed. The assertions of a test
    * then show which effects are doubled. In a definition, the function of `once` also runs twice, and commits once.
@@ -55,7 +62,7 @@ export interface TestClock extends Disposable {
    *
    * @throws {Error} If a handler waits for more than 10 s of real time.
    */
-  advance(time: number): Promise<void>;
+  advance(time: Duration): Promise<void>;
 }
 
 /**
@@ -83,8 +90,9 @@ export interface TestClock extends Disposable {
  * @throws {Error} If another test clock is in use.
  */
 export function testClock(
-  options: number | Date | TestClockOptions = {},
+  given: number | Instant | TestClockOptions = {},
 ): TestClock {
+  const options = dateOf(given);
   const isStart = typeof options !== "object" || options instanceof Date;
   const { start = Date.now(), repeat = false, ...others }: TestClockOptions =
     isStart ? { start: options } : options;
@@ -106,7 +114,8 @@ export function testClock(
       "Cannot start a test clock during simulateApp: use sim.skip() in it, and run other tests after it",
     );
   }
-  const time = start instanceof Date ? start.getTime() : start;
+  const date = dateOf(start);
+  const time = date instanceof Date ? date.getTime() : date;
   checkTime("Cannot start a test clock: pass a Date or ms since 1970", time);
   return new StoppedClock(Math.floor(time), repeat);
 }
@@ -123,8 +132,8 @@ class StoppedClock implements TestClock {
     TEST_TIME.repeats = repeats;
   }
 
-  advance(time: number): Promise<void> {
-    const advanced = this.#advancing.then(() => this.#advance(time));
+  advance(time: Duration): Promise<void> {
+    const advanced = this.#advancing.then(() => this.#advance(msOf(time)));
     this.#advancing = advanced.catch(() => {});
     // Another promise, so that a missing `await` does not hide the error.
     return advanced.then();

@@ -1,5 +1,5 @@
 /** Results and errors as a run stores them. */
-import { isDeepStrictEqual } from "node:util";
+import { isSameData } from "../work/same_data.ts";
 import type { Payloads } from "../work/attempts/payloads.ts";
 import { readResult, storeResult } from "../work/attempts/results.ts";
 import type { StepRow, StoredValue } from "./rows.ts";
@@ -43,7 +43,7 @@ export function isSameInput(
   const [one, other] = [input, stored].map((bytes) =>
     payloads.decode(new Uint8Array(bytes))
   );
-  return isDeepStrictEqual(one, other);
+  return isSameData(one, other);
 }
 
 /** Returns the value to which a step has resolved. */

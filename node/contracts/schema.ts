@@ -82,13 +82,7 @@ export function isSchema(value: unknown): value is StandardSchema {
  * @throws {TypeError} If the value does not fit. The message names the path and the reason.
  */
 export function parsed(schema: StandardSchema, value: unknown): unknown {
-  const result = schema["~standard"].validate(value);
-  if (isPromise(result)) {
-    result.catch(() => {});
-    throw thrownByZod(schema, value) ?? new TypeError(
-      "its schema is asynchronous, but data is checked synchronously: move slow checks to the handler",
-    );
-  }
+  const result = validate(schema, value);
   if (!result.issues) return result.value;
   // `Array.from`, because ArkType returns a subclass of `Array` whose `map` creates another
   // one.
@@ -96,6 +90,49 @@ export function parsed(schema: StandardSchema, value: unknown): unknown {
   const more = result.issues.length - texts.length;
   if (more > 0) texts.push(`and ${more} more`);
   throw new TypeError(texts.join("; ").slice(0, MAX_TEXT) || "it does not fit");
+}
+
+/**
+ * Checks a value synchronously.
+ *
+ * @throws {TypeError} If the schema is asynchronous.
+ */
+export function validate(
+  schema: StandardSchema,
+  value: unknown,
+): SchemaResult<unknown> {
+  const standard = schema["~standard"];
+  const own = standard.vendor === "yup" && validateByYup(schema, value);
+  const result = own || standard.validate(value);
+  if (!isPromise(result)) return result;
+  result.catch(() => {});
+  throw thrownByZod(schema, value) ?? new TypeError(
+    "its schema is asynchronous, but data is checked synchronously: move slow checks to the handler",
+  );
+}
+
+/** The standard method of Yup always returns a promise, so this calls its own. */
+function validateByYup(
+  schema: StandardSchema,
+  value: unknown,
+): SchemaResult<unknown> | null {
+  const { validateSync } = propertiesOf(schema);
+  if (typeof validateSync !== "function") return null;
+  try {
+    return { value: validateSync.call(schema, value, { abortEarly: false }) };
+  } catch (error) {
+    const { name, inner } = propertiesOf(error);
+    if (name !== "ValidationError" || !Array.isArray(inner)) {
+      // As for Zod, the application's error stays out.
+      throw new TypeError(
+        "a test or a transform of its schema has thrown, or is asynchronous: call validateSync() of that schema to see the error",
+      );
+    }
+    // Its messages name their paths.
+    const issues = (inner.length > 0 ? inner : [error])
+      .map((one) => ({ message: String(propertiesOf(one).message) }));
+    return { issues };
+  }
 }
 
 /** Zod also returns a promise if a refinement or a transform throws. Only its own method tells the two apart. */

@@ -2,6 +2,7 @@
  * Jobs that run once for each due time. Before the work, a node stores a record of the job, so that
  * there is room for its end. See `job_record.ts` for what a record holds.
  */
+import { dateOf } from "../common/temporal.ts";
 import type { Clock } from "@devts/routing";
 import { warnEvery } from "../common/warnings.ts";
 import type { ClusterTime } from "./cluster_time.ts";
@@ -81,7 +82,7 @@ export class Jobs {
     work: (lease: Lease) => unknown,
     { due = 0, signal }: OnceOptions,
   ): Promise<boolean> {
-    const run = Number(due);
+    const run = Number(dateOf(due));
     if (Number.isNaN(run)) {
       throw new TypeError(`Cannot run "${name}": its due time is no number`);
     }

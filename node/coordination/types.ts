@@ -1,4 +1,5 @@
 /** Public types of `coordination()`. */
+import type { Instant } from "../common/temporal.ts";
 import type { Storage } from "../storage/types.ts";
 import type { CoordinationCounters } from "./counters.ts";
 import type { Lease, Lock } from "./locks.ts";
@@ -49,7 +50,7 @@ export interface OnceOptions extends LockOptions {
    *
    * @default {0}
    */
-  readonly due?: Date | number;
+  readonly due?: Instant | number;
 }
 
 /** Options of {@linkcode Coordination.set}. */

@@ -139,7 +139,7 @@ Deno.test("items wait for room in a full queue across a restart, apart from the 
       assertEquals((await shop.mails.counts()).waiting, 2);
       assert(shop.concerts.counters.publishErrors > 0);
       const warning =
-        '3 items of Concert "opera" wait in its outbox, as it cannot publish to "mails": the queue is full: its open jobs have reached maxJobs, which is 2';
+        '3 items of Concert "opera" wait in its outbox, as it cannot publish to "mails": the queue is full: its 2 open and 0 failed jobs leave no room below maxJobs, which is 2';
       assert(shop.log.of("warn").some((line) => line.includes(warning)));
     }
     await using shop = open();

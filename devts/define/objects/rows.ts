@@ -7,7 +7,7 @@ import {
   propertiesOf,
 } from "@devts/node/internal";
 import type { RowFormat, RowFormats } from "@devts/node/objects/internal";
-import { parseRow } from "./row_schema.ts";
+import { parseStored } from "../../work/stored_schema.ts";
 import type { MigratedRow, RowSchemas } from "./row_types.ts";
 
 const ROWS = Symbol("rows");
@@ -78,6 +78,6 @@ function formatOf(name: string, row: unknown): RowFormat {
   }
   return {
     migrations,
-    parse: (value, isStored) => parseRow(schema, value, isStored),
+    parse: (value, isStored) => parseStored(schema, value, isStored),
   };
 }

@@ -1,4 +1,5 @@
 /** Public types of `define.workflow`. */
+import type { Duration, Instant } from "@devts/node";
 import type {
   ChildRunOptions,
   EarlyOptions,
@@ -176,7 +177,7 @@ export interface DefinedStep<Env = unknown, M = NoMessages>
    * await step.sleep("pause", 50);
    * ```
    */
-  sleep(name: string, time: number | Date): StepPromise<void>;
+  sleep(name: string, time: Duration | Instant): StepPromise<void>;
   /**
    * Resolves to the oldest unread message with this name or one of these names, or to `null` after `timeout` ms.
    *

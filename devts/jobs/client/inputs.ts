@@ -11,9 +11,16 @@ import {
 import { checkChoice, checkText } from "../../work/attempts/checks.ts";
 import type { Payloads } from "../../work/attempts/payloads.ts";
 import { checkCron, nextRun, normalize } from "../cron.ts";
-import { InvalidData } from "../../work/attempts/errors.ts";
-import { checkGroup, type QueueRules, SCHEDULE_OPTIONS } from "../options.ts";
+import { InvalidData, refusalOf } from "../../work/attempts/errors.ts";
+import { parseStored, withMissing } from "../../work/stored_schema.ts";
+import {
+  checkGroup,
+  needsKey,
+  type QueueRules,
+  SCHEDULE_OPTIONS,
+} from "../options.ts";
 import { FAILED_OVERHEAD } from "../owner/on_failed.ts";
+import { fitInQueue, TOO_MANY_SCHEDULES } from "../owner/schedule.ts";
 import type { Schedule } from "../rows.ts";
 import type { AddOptions, ScheduleOptions } from "../types.ts";
 
@@ -34,15 +41,65 @@ export class Inputs {
 
   /** Returns the encoded output of the schema. `parsedBy` is the schema whose output the data is already. */
   data(what: string, data: unknown, parsedBy?: StandardSchema): Uint8Array {
-    const { schema, onFailed } = this.#rules;
+    const { schema } = this.#rules;
     try {
       if (schema && schema !== parsedBy) data = parsed(schema, data);
     } catch (error) {
       throw new InvalidData(`${what}its data is invalid: ${reasonOf(error)}`);
     }
+    const bytes = this.#encode(what, data);
+    if (schema) this.#checkStable(what, schema, data, bytes);
+    return bytes;
+  }
+
+  /**
+   * Does the same for data that this node only passes on, as from SQL. Its schema may be older than that of the worker,
+   * so the fields that it strips stay. `read` returns a new copy of the data, as a schema may change its input.
+   */
+  relayed(read: () => unknown): Uint8Array {
+    const bytes = this.data("", read());
+    if (!this.#rules.schema) return bytes;
+    const whole = withMissing(this.#payloads.decode(bytes), read());
+    try {
+      const all = this.#encode("", whole);
+      const isSame = isSameBytes(all, bytes) ||
+        isSameBytes(this.data("", this.#payloads.decode(all)), bytes);
+      return isSame ? all : bytes;
+    } catch {
+      // The schema has consumed those fields, or they are too long.
+      return bytes;
+    }
+  }
+
+  /** Does the same if no caller could hear of a refusal. It then returns the input, so that the worker fails the job. */
+  unrefused(input: Uint8Array): Uint8Array {
+    try {
+      return this.relayed(() => this.#payloads.decode(input.slice()));
+    } catch {
+      return input;
+    }
+  }
+
+  /**
+   * Returns stored data for a handler. Another deploy may have added the job, so the schema runs again. That changes
+   * nothing if this one has: see `#checkStable`.
+   *
+   * @throws {PermanentError} If the schema refuses it.
+   */
+  forHandler(bytes: Uint8Array): unknown {
+    const { schema } = this.#rules;
+    const data = this.#payloads.decode(bytes);
+    try {
+      return schema ? parseStored(schema, data, true) : data;
+    } catch (error) {
+      throw refusalOf(`its data is invalid: ${reasonOf(error)}`);
+    }
+  }
+
+  #encode(what: string, data: unknown): Uint8Array {
+    const { onFailed } = this.#rules;
     const max = this.#payloads.max - (onFailed ? FAILED_OVERHEAD : 0);
     const bytes = this.#payloads.encode(data, `${what}its data`, max);
-    if (schema) this.#checkStable(what, schema, data, bytes);
     // The job of `onFailed` has the data one level deeper.
     if (onFailed) {
       this.#payloads.encode({ data }, `${what}its data for onFailed`);
@@ -50,7 +107,7 @@ export class Inputs {
     return bytes;
   }
 
-  /** Stored data comes back as input, as from an editor or `onFailed`. A conversion would then apply twice. */
+  /** Stored data comes back as input, at the worker and from an editor. A conversion would then apply twice. */
   #checkStable(
     what: string,
     schema: StandardSchema,
@@ -68,44 +125,30 @@ export class Inputs {
     throw new TypeError(why);
   }
 
-  /** Returns the group to store. */
-  group(what: string, group: string | undefined): string | undefined {
-    if (this.#rules.fair) {
-      checkGroup(what, group);
-      return group;
-    }
-    if (group === undefined) return;
-    warnOnce(
-      this.#scope,
-      "group",
-      "the `group` of a job is ignored: give its queue the option `fair: true`",
+  /** @throws {TypeError} If the group of a job is malformed, or the job would escape the rate of its tenant. */
+  checkTenant(what: string, { group, key }: AddOptions): void {
+    checkGroup(what, group);
+    if (key || group === undefined || !needsKey(this.#rules)) return;
+    throw new TypeError(
+      `${what}\`ratePerKey\` cannot limit a job that has only a \`group\`: give the job a \`key\`, or the queue \`ratePerGroup\``,
     );
   }
 
-  /** Warns if a job escapes a limit that was probably meant for it. */
-  checkTenant({ group, key }: AddOptions): void {
-    const { fair, ratePerKey, ratePerGroup } = this.#rules;
-    if (key) return;
-    if (fair && group === undefined) {
-      warnOnce(
-        this.#scope,
-        "tenant",
-        'a job of this fair queue has neither `group` nor `key`, so it waits behind all other such jobs, and no limit of a tenant applies to it: pass its tenant as `group`, or a name such as "system" if it has none',
-      );
-    } else if (group && ratePerKey && !ratePerGroup) {
-      warnOnce(
-        this.#scope,
-        "ratePerKey",
-        "`ratePerKey` does not limit a job that has only a `group`: to limit each tenant, use `ratePerGroup`",
-      );
-    }
+  /** Warns if a job of a fair queue has no tenant. */
+  expectTenant({ group, key }: AddOptions): void {
+    if (key || group !== undefined || !this.#rules.fair) return;
+    warnOnce(
+      this.#scope,
+      "tenant",
+      'a job of this fair queue has neither `group` nor `key`, so it waits behind all other such jobs, and no limit of a tenant applies to it: pass its tenant as `group`, or a name such as "system" if it has none',
+    );
   }
 
   /** Returns the schedules of the option `schedules`; `null` unless the queue is a definition. */
   declaredSchedules(): Map<string, Schedule> | null {
     const { schedules } = this.#rules;
     if (!schedules) return null;
-    return new Map(
+    const all = new Map(
       Object.entries(schedules).map(([name, { cron, ...options }]) => {
         // Code that has started once must also start after the last time.
         const schedule = this.schedule(name, cron, options, 0);
@@ -118,6 +161,10 @@ export class Inputs {
         }
         return [name, { ...schedule, isDeclared: true }];
       }),
+    );
+    if (fitInQueue([...all.values()])) return all;
+    throw new RangeError(
+      `Cannot declare ${all.size} schedules in "${this.#scope.name}": ${TOO_MANY_SCHEDULES}`,
     );
   }
 
@@ -145,6 +192,7 @@ export class Inputs {
     checkChoice(`${what}missed`, missed, ["once", "skip"]);
     checkChoice(`${what}overlap`, overlap, ["allow", "skip"]);
     checkCron(source, timeZone, since);
+    this.checkTenant(what, options);
     const cron = normalize(source);
     const input = this.#rules.schema &&
       this.#payloads.encode(options.data, `${what}its data`);
@@ -160,7 +208,7 @@ export class Inputs {
       ...input && !isSameBytes(input, data) && { input },
       missed,
       overlap,
-      group: this.group(what, options.group),
+      group: options.group,
     };
   }
 }

@@ -97,6 +97,11 @@ export function isWaiting({ status }: Entry): boolean {
   return status === "ready" || status === "delayed";
 }
 
+/** Returns true if a job counts for `maxJobs`. A failed one does, as the queue must keep it for a retry. */
+export function takesRoom({ place }: Entry): boolean {
+  return place !== "done" && place !== "cancelled";
+}
+
 /** Returns the entry of a stored job. */
 export function readEntry(codec: Codec, id: string, bytes: Uint8Array): Entry {
   return new Entry(id, decodeJob(codec, bytes), bytes.length);

@@ -1,7 +1,6 @@
 /** How many jobs a queue holds. That depends on whether all of them must fit into memory. */
 import { quoted } from "@devts/node/internal";
 import type { ColdRows } from "@devts/node/objects/internal";
-import { QUEUE_FULL } from "../errors.ts";
 import type { QueueRules } from "../options.ts";
 import type { Entry, Finished } from "./entry.ts";
 import type { GroupLimits } from "./group_limits.ts";
@@ -47,13 +46,13 @@ export class Limits {
     this.#inStorage = context.rules.maxJobs ?? IN_STORAGE;
   }
 
-  /** Returns true if the queue may have this number of open jobs, with this size in memory, in bytes. */
+  /** Returns true if the queue may have this number of open and failed jobs, with this size in memory, in bytes. */
   allowOpen(count: number, size: number): boolean {
     return count <= this.#inMemory && size <= this.#context.rules.maxBytes ||
       count <= this.#inStorage && this.#keepsColdRows;
   }
 
-  /** Returns true if the queue may keep this number of finished jobs of a status, with this size in memory, in bytes. */
+  /** Returns true if the queue may keep this number of done or of cancelled jobs, with this size in memory, in bytes. */
   allowFinished(status: Finished, count: number, size: number): boolean {
     const { maxBytes } = this.#context.rules;
     return count <= this.#inMemory && weightOf(status, size) <= maxBytes ||
@@ -98,12 +97,19 @@ export class Limits {
   }
 
   /** Says why the queue takes no further job, and what to do. */
-  whyFull(): string {
+  whyFull(open: number, failed: number): string {
     const why = this.#cold?.whyNotLong;
-    if (why === undefined) return QUEUE_FULL;
-    return why === null
-      ? `the queue is full: its open jobs have reached maxJobs, which is ${this.#inStorage}; add workers, or raise maxJobs`
-      : `${QUEUE_FULL}. It must fit into memory, as ${why}`;
+    const limit = why === null
+      ? this.#inStorage
+      : `${this.#inMemory}, or 256 MiB`;
+    const remedies = [
+      ...failed > 0 ? ["retry or remove the failed jobs"] : [],
+      "add workers",
+      why === null ? "or raise maxJobs" : "raise maxJobs, or pass less data",
+    ];
+    return `the queue is full: its ${open} open and ${failed} failed jobs leave no room below maxJobs, which is ${limit}; ${
+      remedies.join(", ")
+    }${why ? `. It must fit into memory, as ${why}` : ""}`;
   }
 
   get #keepsColdRows(): boolean {

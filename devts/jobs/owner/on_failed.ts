@@ -7,12 +7,15 @@ import { originOf } from "../identity.ts";
 import type { FailureQueue } from "../options.ts";
 import { type JobRow, tenantOf } from "../rows.ts";
 
-/** Upper bound for what the id and the error add to the data of a failed job, in bytes. */
+/** Upper bound for what the other fields of a `FailedJob` add to the data of a failed job, in bytes. */
 export const FAILED_OVERHEAD = 8_192;
 
 /** Says why a queue whose outbox is full stops. */
 export const CONGESTED =
   "no further job starts until the queue of onFailed has taken some of the failed ones: give it workers, or raise its maxJobs";
+
+/** The option of a job that its queue must take even if its schema refuses the data. */
+export const MUST_ARRIVE: unique symbol = Symbol("mustArrive");
 
 /** Returns the items that a job publishes when it fails. */
 export type OnFailed = (id: string, job: JobRow) => Item[];
@@ -23,7 +26,8 @@ export function onFailedOf(
   target: FailureQueue,
 ): OnFailed {
   return (id, job) => {
-    const group = target.isFair && tenantOf(job);
+    const group = (target.isFair ? tenantOf(job) : job.group) || undefined;
+    const key = target.needsKey ? group : undefined;
     // A retry by hand changes the number, and a restore does not. So only the first leads to a job with another identity.
     // A step that adds its job again may get the same number, but has another token.
     const cause = JSON.stringify([
@@ -34,8 +38,15 @@ export function onFailedOf(
       job.replyTo,
     ]);
     try {
-      const failed = { id, data: decode(payloads, job.data), error: job.error };
-      const args = [target, failed, group ? { group } : {}];
+      const failed = {
+        queue: scope.name,
+        id,
+        key: job.key,
+        ...job.group && { group: job.group },
+        data: decode(payloads, job.data),
+        error: job.error,
+      };
+      const args = [target, failed, { group, key, [MUST_ARRIVE]: true }];
       return [itemIn(scope, "onFailed", args, new Origins(cause))];
     } catch (error) {
       scope.logger.error(

@@ -4,7 +4,7 @@
  * Workers get jobs only after the commit that assigns them, so a start counts from that commit on.
  */
 import type { RateRow } from "../rows.ts";
-import type { Rate } from "../types.ts";
+import type { RateRule } from "../options.ts";
 
 /** Number of groups in a window. */
 const GROUPS = 20;
@@ -22,7 +22,7 @@ interface Group {
 
 /** Options of a {@linkcode RateWindow}. */
 export interface RateContext {
-  readonly rate: Rate;
+  readonly rate: RateRule;
   readonly wallClock: () => number;
   /** `true` if the window may be read from its row at any time. The row then allows for the time of a commit. */
   readonly isEvictable: boolean;

@@ -21,7 +21,7 @@ import {
   WORKER,
   type WorkerName,
 } from "../rows.ts";
-import { type Entry, type Finished, readEntry } from "./entry.ts";
+import { type Entry, readEntry } from "./entry.ts";
 import { weightOf } from "./limits.ts";
 import { parseWorker } from "./worker_table.ts";
 
@@ -86,24 +86,20 @@ function continued(
 /** Measures the jobs in a file as the limits of a queue in memory do. */
 export class QueueTally {
   readonly #codec: Codec;
-  readonly #counts = { done: 0, failed: 0, cancelled: 0 };
-  readonly #weights: Record<Finished, number> = {
-    done: 0,
-    failed: 0,
-    cancelled: 0,
-  };
+  readonly #counts = { done: 0, cancelled: 0 };
+  readonly #weights = { done: 0, cancelled: 0 };
   #total = 0;
 
   constructor(codec: Codec) {
     this.#codec = codec;
   }
 
-  /** The largest number of finished jobs of one status. A queue deletes those above `maxJobs`, but never an open one. */
+  /** The number of done or of cancelled jobs, whichever is larger. A queue deletes those above `maxJobs`, but never others. */
   get backlog(): number {
     return Math.max(...Object.values(this.#counts));
   }
 
-  /** The largest weight of the finished jobs of one status, in bytes. A queue deletes those above its `maxBytes`. */
+  /** The same for their weight, in bytes. A queue deletes those above its `maxBytes`. */
   get size(): number {
     return Math.max(...Object.values(this.#weights));
   }
@@ -117,7 +113,7 @@ export class QueueTally {
       if (!job) continue;
       const { place, size } = job;
       this.#total += bytes.length;
-      if (place === "done" || place === "failed" || place === "cancelled") {
+      if (place === "done" || place === "cancelled") {
         this.#counts[place]++;
         this.#weights[place] += weightOf(place, size);
       }

@@ -2,7 +2,7 @@ import { assert, assertEquals, assertThrows } from "@std/assert";
 import type { Store } from "@devts/node/objects";
 import { checkCron, nextRun } from "../cron.ts";
 import type { Schedule } from "../rows.ts";
-import { Schedules } from "./schedule.ts";
+import { type DueJob, Schedules } from "./schedule.ts";
 
 /** Returns the next times of a schedule, as strings without seconds. */
 function times(
@@ -61,7 +61,26 @@ Deno.test("a job without hours also runs in an hour that comes twice", () => {
   ]);
 });
 
-const isOpen = (): boolean => false;
+/** Returns the jobs that one step adds to a queue with room for some. */
+function take(all: Schedules, now: number, room = Infinity): DueJob[] {
+  const jobs: DueJob[] = [];
+  all.take(now, {
+    isOpen: () => false,
+    add: (job) => jobs.length < room && jobs.push(job) > 0,
+  });
+  return jobs;
+}
+
+const HOURLY = {
+  cron: "0 * * * *",
+  timeZone: "Europe/Berlin",
+  data: new Uint8Array(),
+  missed: "skip",
+} as const;
+
+function at(time: string): number {
+  return Date.parse(`2027-01-01T${time}Z`);
+}
 
 /** Returns schedules in memory. */
 function schedules(): Schedules {
@@ -87,17 +106,17 @@ Deno.test("missed runs are made up for once, or skipped", () => {
       missed,
     };
     all.set("report", schedule, start);
-    assertEquals(all.take(start + hour / 2 - 1, isOpen), []);
-    assertEquals(all.take(start + hour / 2 + 100, isOpen).map(({ id }) => id), [
+    assertEquals(take(all, start + hour / 2 - 1), []);
+    assertEquals(take(all, start + hour / 2 + 100).map(({ id }) => id), [
       "report@2027-01-01T01:00:00.000Z",
     ]);
     // A server that starts sets it again.
     all.set("report", schedule, start + 5 * hour);
     assertEquals(
-      all.take(start + 5 * hour, isOpen).map(({ id }) => id),
+      take(all, start + 5 * hour).map(({ id }) => id),
       missed === "once" ? ["report@2027-01-01T02:00:00.000Z"] : [],
     );
-    assertEquals(all.take(start + 5 * hour, isOpen), []);
+    assertEquals(take(all, start + 5 * hour), []);
     assertEquals(all.next, start + 5.5 * hour);
   }
 });
@@ -114,9 +133,9 @@ Deno.test("a schedule goes on after a clock was a month ahead, and repeats no ru
       missed: "once",
     } as const;
     all.set("report", { ...times, data: new Uint8Array() }, now - 60_000);
-    assertEquals(all.take(now + ahead, isOpen).length, 1);
+    assertEquals(take(all, now + ahead).length, 1);
     const right = now + 1_000 - Math.min(ahead, 7_200_000);
-    assertEquals(all.take(right, isOpen), []);
+    assertEquals(take(all, right), []);
     assertEquals(
       new Date(all.next).toISOString().slice(0, 13),
       `2027-01-${next}T02`,
@@ -140,7 +159,7 @@ Deno.test("a schedule ends after its last time", () => {
   const times = { cron: "0 0 0 1 1 * 2028", timeZone: "UTC" };
   const start = Date.parse("2027-06-01");
   all.set("once", { ...times, data, missed: "once" }, start);
-  assertEquals(all.take(Date.parse("2028-01-01"), isOpen).length, 1);
+  assertEquals(take(all, Date.parse("2028-01-01")).length, 1);
   assertEquals(all.next, Infinity);
   assertThrows(
     () => nextRun({ cron: "0 0 * * *", timeZone: "Berlin" }, start),
@@ -242,4 +261,42 @@ Deno.test("the data of overruled calls counts towards the 32 MiB", () => {
     ],
     [true, true, false, true, true, false],
   );
+});
+
+Deno.test("a list of all hours also runs in an hour that comes twice", () => {
+  const after = "2027-10-31T00:10Z";
+  assertEquals(
+    ["0 0-11,12-23 * * *", "0 0-11,13-23 * * *"].map((cron) =>
+      times(cron, "Europe/Berlin", after, 1)
+    ),
+    [["10-31T01:00"], ["10-31T02:00"]],
+  );
+});
+
+Deno.test("an outage skips only the times that are over a minute late", () => {
+  const all = schedules();
+  all.set("a", HOURLY, at("00:30"));
+  const jobs = [take(all, at("02:00:10")), take(all, at("02:00:10"))].flat();
+  assertEquals(jobs.map(({ id }) => id), ["a@2027-01-01T02:00:00.000Z"]);
+  assertEquals(all.next, at("03:00"));
+});
+
+Deno.test("a job that waits for room is not missed, also after a deploy", () => {
+  const all = schedules();
+  for (const name of "ab") all.set(name, HOURLY, at("00:30"));
+  assertEquals([take(all, at("01:00"), 0), all.next], [[], Infinity]);
+  all.set("a", HOURLY, at("01:10"));
+  assertEquals(
+    [1, 1, 1].map((room) => take(all, at("01:20"), room).map(({ id }) => id)),
+    [["a@2027-01-01T01:00:00.000Z"], ["b@2027-01-01T01:00:00.000Z"], []],
+  );
+  assertEquals([all.waiting, all.next], [0, at("02:00")]);
+});
+
+Deno.test("1,000 schedules that fall due together take many short steps", () => {
+  const all = schedules();
+  for (let n = 0; n < 1_000; n++) all.set(`${n}`, HOURLY, at("00:30"));
+  const steps: number[] = [];
+  while (all.next <= at("01:00")) steps.push(take(all, at("01:00")).length);
+  assertEquals(steps, Array(20).fill(50));
 });

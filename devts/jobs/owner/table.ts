@@ -183,12 +183,22 @@ export class JobTable {
     };
   }
 
-  /** Returns true if the limits allow the open jobs to grow by a number of jobs and bytes. */
+  /** Returns true if the limits allow the open and the failed jobs to grow by a number of jobs and bytes. */
   hasRoom(jobs: number, bytes: number): boolean {
     return this.limits.allowOpen(
-      jobs > 0 ? this.open + jobs : 0,
-      bytes > 0 ? this.#open.size + bytes : 0,
+      jobs > 0 ? this.open + this.#counts.failed + jobs : 0,
+      bytes > 0 ? this.#open.size + this.#lists.failed.size + bytes : 0,
     );
+  }
+
+  /** `false` if the failed jobs alone have reached the size limit. They stay, so further errors must be short. */
+  get hasRoomForErrors(): boolean {
+    return this.limits.allowOpen(0, this.#lists.failed.size);
+  }
+
+  /** Says why the queue takes no further job, and what to do. */
+  whyFull(): string {
+    return this.limits.whyFull(this.open, this.#counts.failed);
   }
 
   /** Returns true if `perKey` and `perGroup` let a job start. */
@@ -370,7 +380,7 @@ export class JobTable {
   }
 
   /**
-   * Deletes the jobs that finished before a time, and the oldest ones above the limits. Returns the time at
+   * Deletes the jobs that finished before a time, and the oldest done and cancelled ones above the limits. Returns the time at
    * which the next one finished, or `Infinity` if none is known. `graceOf` returns how much longer an expired
    * job stays, in ms.
    */
@@ -384,7 +394,8 @@ export class JobTable {
       const grace = graceOf?.(job);
       const ended = grace ? before + grace : job.ended;
       const isKept = ended > before &&
-        this.limits.allowFinished(status, this.#counts[status], list.size);
+        (status === "failed" ||
+          this.limits.allowFinished(status, this.#counts[status], list.size));
       if (isKept) return ended;
       this.delete(job.id);
     }

@@ -31,7 +31,7 @@ Deno.test("with default options, a single replica takes more than 100,000 jobs",
 
 Deno.test("a full queue names its limit, and on three replicas the way out", async () => {
   const reasons = {
-    A: /maxJobs, which is 2; add workers/,
+    A: /its 0 open and 0 failed jobs leave no room.* which is 2; add workers/,
     ABC:
       /must fit into memory, as it has replicas on 3 servers; use postgres\(\)/,
   };

@@ -49,22 +49,6 @@ Deno.test("retryAll keeps the order in which jobs were added, also of those that
   assertEquals(await wait(queue.retryAll()), 0);
 });
 
-Deno.test("retryAll stops at a full queue, and says how far it got", async () => {
-  const { queue, wait, waiting, fail } = await start({
-    attempts: 1,
-    maxJobs: 3,
-  });
-  await wait(queue.addMany(idsUpTo(3).map((id) => ({ id, data: id }))));
-  await fail();
-  await wait(queue.add("", { id: "new" }));
-  await assertRejects(
-    () => wait(queue.retryAll()),
-    JobError,
-    "after 2 of them, the queue is full",
-  );
-  assertEquals(await waiting(), ["new", "0", "1"]);
-});
-
 Deno.test("promoteAll starts the jobs of a key in order, across a failover", async () => {
   const { cluster, clock, queue, wait } = await start({}, "ABCw");
   const ids = idsUpTo(2_100);

@@ -33,7 +33,12 @@ class Scene extends DatabaseCluster {
     );
   }
 
-  async start(defined: DefinedRules, isCallOnly = false): Promise<Server> {
+  /** A server counts as a worker unless it is a web server. Its worker has ended, so the jobs stay. */
+  async start(
+    defined: DefinedRules,
+    isCallOnly = false,
+    hasWorked = !isCallOnly,
+  ): Promise<Server> {
     const options = {
       fair: true,
       attempts: 2,
@@ -42,27 +47,33 @@ class Scene extends DatabaseCluster {
     };
     const { node, feature, crash } = await this.startWith(
       isCallOnly,
-      (scope) => ({
-        queue: scope.use(
+      (scope) => {
+        const queue = scope.use(
           "main",
           this.create<string, unknown>(options, TINY, () => defined),
-        ),
-        cleanup: scope.use(
+        );
+        if (hasWorked) queue.work(() => {})[Symbol.asyncDispose]();
+        const cleanup = scope.use(
           "cleanup",
           this.create<FailedJob, void>(options, TINY),
-        ),
-      }),
+        );
+        return { queue, cleanup };
+      },
     );
     return { ...feature, crash, close: () => this.clock.settle(node.close()) };
   }
 
   /** Starts a server that declares a schedule for each letter. */
-  deploy(names: string): Promise<Server> {
+  deploy(names: string, isCallOnly = false): Promise<Server> {
     const entries = Array.from(
       names,
       (name) => [name, { cron: EACH_MINUTE, data: name, group: name }],
     );
-    return this.start({ schedules: Object.fromEntries(entries) });
+    return this.start(
+      { schedules: Object.fromEntries(entries) },
+      isCallOnly,
+      true,
+    );
   }
 
   async names({ queue }: Server): Promise<string> {
@@ -147,7 +158,9 @@ async function failInEachWay(create: typeof jobsWith, seed = 1): Promise<void> {
         ({ data, group }) => [data, group],
       ),
     ),
-    failed.map(({ id, data, error, group }) => [{ id, data, error }, group]),
+    failed.map((
+      { id, key, data, error, group },
+    ) => [{ queue: "queue/main", id, key, group, data, error }, group]),
   );
 }
 
@@ -327,3 +340,89 @@ testRule(
     fault: "",
   },
 );
+
+async function ownOnWebServers(create: typeof jobsWith): Promise<void> {
+  const scene = new Scene(create);
+  const startWeb = (): Promise<Server> =>
+    scene.start({ schedules: {} }, false, false);
+  let web = await startWeb();
+  const old = await scene.deploy("ax", true);
+  await scene.clock.pass(2.5 * MINUTE);
+  assertEquals(await scene.names(web), "ax");
+  // While both workers run, the newer one decides.
+  const next = await scene.deploy("ay", true);
+  for (let check = 0; check < 6; check++) {
+    await scene.clock.pass(MINUTE / 3);
+    assertEquals(await scene.names(web), "ay");
+  }
+  await next.close();
+  await scene.clock.pass(4 * MINUTE);
+  assertEquals(await scene.names(web), "ax");
+  await old.close();
+  await web.close();
+  web = await startWeb();
+  await scene.clock.pass(2 * MINUTE);
+  await scene.assertEachMinute(web, "a");
+}
+
+testRule("an owner without workers ends no schedule", ownOnWebServers, {
+  file: "schedule.ts",
+  code: "own.hasWorked || !own.declared",
+  fault: "true",
+});
+testRule("such an owner follows the newest worker", ownOnWebServers, {
+  file: "schedule.ts",
+  code: "isLive && known.since > since",
+  fault: "false",
+});
+
+async function fillUp(create: typeof jobsWith): Promise<void> {
+  const scene = new Scene(create);
+  const { settle, pass } = {
+    settle: <T>(promise: Promise<T>) => scene.clock.settle(promise),
+    pass: (ms: number) => scene.clock.pass(ms),
+  };
+  const start = async (maxJobs: number) => {
+    const { feature, crash } = await scene.startWith(
+      false,
+      create<string, void>({ maxJobs, attempts: 1 }, TINY),
+    );
+    return { queue: feature, crash };
+  };
+  const first = await start(60);
+  await settle(first.queue.addMany(Array(60).fill({ data: "mail" })));
+  first.queue.work(() => Promise.reject(new Error("down")));
+  await pass(10_000);
+  assert(scene.isLong);
+  first.crash();
+  // The stored queue is now above its limit.
+  const { queue } = await start(40);
+  await settle(queue.schedule("a", "1 * * * *", { data: "a", missed: "skip" }));
+  await pass(5 * MINUTE);
+  await assertRejects(
+    () => settle(queue.add("late")),
+    Error,
+    "its 0 open and 60 failed jobs leave no room below maxJobs, which is 40; retry or remove",
+  );
+  assertEquals(await settle(queue.retryAll()), 60);
+  const seen: string[] = [];
+  queue.work((data) => void seen.push(data));
+  await pass(10_000);
+  assertEquals(seen, [...Array(60).fill("mail"), "a"]);
+}
+
+testRule("a full long queue deletes no failed job", fillUp, {
+  file: "table.ts",
+  code: 'status === "failed" ||',
+  fault: "",
+});
+testRule("failed jobs count for maxJobs", fillUp, {
+  file: "table.ts",
+  code: "this.open + this.#counts.failed + jobs",
+  fault: "this.open + jobs",
+});
+testRule("a scheduled job waits for room", fillUp, {
+  file: "schedule.ts",
+  code: "isFull ||= !queue.add(",
+  fault: "queue.add(",
+});

@@ -10,7 +10,10 @@ import {
 import { checkText } from "../../work/attempts/checks.ts";
 import { decode, type Payloads } from "../../work/attempts/payloads.ts";
 import { parseExactly } from "../../work/outbox/exact_json.ts";
+import { refusalOf } from "../../work/attempts/errors.ts";
+import { parseStored, withMissing } from "../../work/stored_schema.ts";
 import type { Encoded } from "../batch.ts";
+import { INPUT_MARK, isInput } from "../input_mark.ts";
 import { PARSED_BY, type ParsedOptions } from "../../work/parsed_by.ts";
 import {
   type Content,
@@ -76,7 +79,20 @@ export class MessageEncoder {
     const { key, id } = this.fields(what, fields);
     const isParsed = fields[PARSED_BY] === this.#schema;
     const value = isParsed ? data : this.#parse(what, data);
-    return { key, id, trace, data: this.#encode(what, value) };
+    const bytes = this.#encode(what, value);
+    const mark = this.#isInput(bytes) ? INPUT_MARK : "";
+    return { key, id, trace: mark + trace, data: bytes };
+  }
+
+  /** Returns true if the schema accepts its encoded output unchanged. */
+  #isInput(bytes: Uint8Array): boolean {
+    if (!this.#schema) return true;
+    try {
+      const again = this.#parse("", this.#payloads.decode(bytes.slice()), true);
+      return isSameBytes(this.#encode("", again), bytes);
+    } catch {
+      return false;
+    }
   }
 
   /** Checks the key and the id of a message. */
@@ -136,10 +152,39 @@ export class MessageEncoder {
     return data === null && this.#isCompact ? undefined as T : data;
   }
 
-  #parse(what: string, data: unknown): unknown {
+  /**
+   * Returns the data of a record for the handler of a consumer: see `input_mark.ts`.
+   *
+   * @throws {PermanentError} If the schema refuses it.
+   */
+  forHandler<T>(record: Content): T {
+    if (!this.#schema) return this.decode(record);
+    const payloads = this.#payloads;
+    const isSql = isFromSql(record);
+    const data = isSql
+      ? originalOf(record, (bytes) => payloads.decode(bytes))
+      : this.decode(record);
+    const isConverted = !isSql && !isInput(record.trace);
+    try {
+      const output = this.#parse("", data, !isSql);
+      // The application names its type. Converted data only gets the defaults that it lacks.
+      return (isConverted
+        ? withMissing(this.decode(record), output)
+        : output) as T;
+    } catch (error) {
+      // A schema may refuse its own output, such as the `Date` that it has made of a string.
+      if (isConverted) return this.decode(record);
+      throw refusalOf(reasonOf(error));
+    }
+  }
+
+  #parse(what: string, data: unknown, isStored = false): unknown {
     if (this.#isCompact && (data ?? null) === null) return undefined;
     try {
-      return this.#schema ? parsed(this.#schema, data) : data;
+      if (!this.#schema) return data;
+      return isStored
+        ? parseStored(this.#schema, data, true)
+        : parsed(this.#schema, data);
     } catch (error) {
       throw new TypeError(`${what}its data is invalid: ${reasonOf(error)}`);
     }

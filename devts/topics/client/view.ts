@@ -1,5 +1,5 @@
 /** Keeps the latest value of each key of a compacted topic in memory. */
-import { isDeepStrictEqual } from "node:util";
+import { isSameData } from "../../work/same_data.ts";
 import type { Scope } from "@devts/node";
 import {
   freeze,
@@ -367,7 +367,7 @@ function differences<V>(
   }
   for (const [key, { value }] of after) {
     const previous = before.get(key)?.value;
-    if (!isDeepStrictEqual(previous, value)) {
+    if (!isSameData(previous, value)) {
       changes.push({ key, value, previous });
     }
   }

@@ -1,6 +1,11 @@
 /** Checks the arguments of jobs, topics and workflows. In each function, `what` starts the message of an error. */
 import type { StandardSchema } from "@devts/node";
-import { isSchema, propertiesOf, quoted } from "@devts/node/internal";
+import {
+  isSchema,
+  propertiesOf,
+  quoted,
+  temporalClassOf,
+} from "@devts/node/internal";
 import { transactionOf } from "../../postgres/transactions.ts";
 
 /** Maximum length of an id, a key or a name, in characters. */
@@ -105,6 +110,12 @@ export function shown(value: unknown): string {
     return Number.isNaN(value.getTime())
       ? "an invalid Date"
       : `the Date ${value.toISOString()}`;
+  }
+  const temporal = temporalClassOf(value);
+  if (temporal) {
+    const { months, years } = propertiesOf(value);
+    const why = temporal === "Temporal.Duration" && (months || years);
+    return `the ${temporal} ${value}${why ? ", whose length varies" : ""}`;
   }
   return typeof value === "object" && value !== null
     ? "an object"

@@ -11,6 +11,7 @@ import {
   MARK,
   MAX_DEPTH,
   propertiesOf,
+  temporalClassOf,
 } from "@devts/node/internal";
 import { storeError } from "./stored_errors.ts";
 
@@ -93,7 +94,9 @@ export class Conversion {
       const isWhole = propertiesOf(data).size === propertiesOf(value).size;
       return isWhole ? data : this.#refused(value);
     }
-    if (!isRecord(value) && this.#isOfKnownClass(value)) return value;
+    // Stored results have values of `Temporal` as strings, and a replay must see the same type as the first run.
+    const isKept = !isRecord(value) && !temporalClassOf(value);
+    if (isKept && this.#isOfKnownClass(value)) return value;
     if (value instanceof Error) {
       this.hasMarks = true;
       return { [MARK]: storeError(value) };

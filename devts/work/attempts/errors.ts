@@ -1,5 +1,6 @@
 /** The errors that handlers throw to control their retries. */
-import { brand, quoted } from "@devts/node/internal";
+import type { Duration, Instant } from "@devts/node";
+import { brand, delayOf, quoted } from "@devts/node/internal";
 import { MAX_DELAY } from "./checks.ts";
 
 /**
@@ -48,12 +49,12 @@ export class RetryLater extends Error {
   readonly delay: number;
 
   /**
-   * Creates the error for a delay in ms, or for a date. A time in the past means at once.
+   * Creates the error for a delay, or for a point in time. A time in the past means at once.
    *
    * @throws {RangeError} If it is neither, or more than 100 years ahead.
    */
-  constructor(delay: number | Date, options?: ErrorOptions) {
-    const ms = delay instanceof Date ? delay.getTime() - Date.now() : delay;
+  constructor(delay: Duration | Instant, options?: ErrorOptions) {
+    const ms = delayOf(delay, Date.now());
     if (typeof ms !== "number" || !(ms <= MAX_DELAY)) {
       throw new RangeError(
         `Cannot retry later: pass a number of ms or a Date, up to 100 years ahead, not ${
@@ -74,6 +75,13 @@ export class RepeatHandler extends RetryLater {
     this.message =
       "once() was rolled back, as after a deadlock or a serialization failure, so its handler runs again";
   }
+}
+
+/** Returns the error of an attempt whose data the schema refuses. It has no stack, which would only show devts. */
+export function refusalOf(message: string): PermanentError {
+  const error = new PermanentError(message);
+  error.stack = String(error);
+  return error;
 }
 
 /** Thrown if the schema of a queue refuses some data. Applications see a `TypeError`. */

@@ -153,7 +153,6 @@ Deno.test("data that would change is refused, with advice that keeps its value",
     const [value, why] of [
       [[{ "devts:mark": null }], "would arrive as undefined"],
       [[undefined, /a/], "$[1]: an instance of RegExp"],
-      [Temporal.PlainDate.from("2027-01-31"), "send its toJSON()"],
     ] as const
   ) await assertRejects(() => shelf.echo(value), TypeError, why);
   // Events must reach nodes of all releases.

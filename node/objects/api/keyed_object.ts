@@ -1,4 +1,5 @@
 /** The base of the classes that users write. */
+import { dateOf, type Instant } from "../../common/temporal.ts";
 import { atCall } from "../../errors.ts";
 import type { ObjectLog } from "../log/object_log.ts";
 import type { Log } from "../log/types.ts";
@@ -217,8 +218,8 @@ export abstract class KeyedObject<E = unknown> extends Publishing {
    * this.setAlarm(Date.now() + 60_000);
    * ```
    */
-  setAlarm(at: number | Date | null): void {
-    this.#context.setAlarm(at === null ? null : Number(at));
+  setAlarm(at: number | Instant | null): void {
+    this.#context.setAlarm(at === null ? null : Number(dateOf(at)));
   }
 
   /**

@@ -8,6 +8,7 @@ export type SendableArguments<A extends readonly unknown[]> = {
 /** Objects with methods that every codec encodes. */
 export type BuiltIn =
   | Date
+  | { readonly [Symbol.toStringTag]: `Temporal.${string}` }
   | ReadonlyMap<unknown, unknown>
   | ReadonlySet<unknown>
   | ArrayBufferView

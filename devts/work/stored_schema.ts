@@ -1,15 +1,15 @@
-/** Applies a schema to the values of a store, which are frozen, and have lost their `undefined` properties. */
+/** Applies a schema to stored values, which may be frozen, and have lost their `undefined` properties. */
 import type { StandardSchema } from "@devts/node";
 import {
-  isPromise,
   isRecord,
   mapParts,
   parsed,
   propertiesOf,
+  validate,
 } from "@devts/node/internal";
 
 /** Returns the output of a schema, or throws why a value does not fit. */
-export function parseRow(
+export function parseStored(
   schema: StandardSchema,
   value: unknown,
   isStored = false,
@@ -25,6 +25,20 @@ export function parseRow(
   }
 }
 
+/** Returns a value with the fields of another one that it lacks, at any depth. */
+export function withMissing(value: unknown, other: unknown): unknown {
+  const isPair = Array.isArray(value)
+    ? Array.isArray(other) && other.length === value.length
+    : isRecord(value) && isRecord(other);
+  if (!isPair) return value;
+  const fields = propertiesOf(other);
+  const own = mapParts(value, (part, key) => withMissing(part, fields[key]));
+  if (!isRecord(own)) return own;
+  const missing = Object.entries(fields)
+    .filter(([name]) => !Object.hasOwn(own, name));
+  return { ...own, ...Object.fromEntries(missing) };
+}
+
 function copyOf(value: unknown, copies: Map<unknown, unknown>): unknown {
   if (typeof value !== "object") return value;
   if (!copies.has(value)) {
@@ -37,9 +51,7 @@ function copyOf(value: unknown, copies: Map<unknown, unknown>): unknown {
 
 /** Adds the properties that a schema misses. It may require a property and still allow `undefined` there. */
 function restoreUndefined(schema: StandardSchema, value: unknown): void {
-  const result = schema["~standard"].validate(value);
-  if (isPromise(result)) return void result.catch(() => {});
-  for (const { path = [] } of result.issues ?? []) {
+  for (const { path = [] } of validate(schema, value).issues ?? []) {
     let part = value;
     for (const step of path) {
       const name = String(typeof step === "object" ? step?.key : step);
