@@ -8,13 +8,16 @@ import {
 } from "./compositions/_simulate.ts";
 
 /** Number of simulated seeds for each seed of a test. They share the run without faults. */
-const BATCH = IS_GATE ? 2 : 4;
+const BATCH = IS_GATE ? 2 : 20;
+/** The same for PGlite, where a seed takes five times as long. */
+const SQL_BATCH = 5;
 
 async function simulate(setting: Setting, seed: number): Promise<void> {
+  const seeds = typeof setting === "string" ? BATCH : SQL_BATCH;
   await simulateCompositions(setting, {
-    seed: batchStart(seed, BATCH),
-    seeds: BATCH,
-    servers: seed % 3 === 0 ? 1 : 3,
+    seed: batchStart(seed, seeds),
+    seeds,
+    servers: seed % 2 === 0 ? 1 : 3,
     log() {},
   });
 }
@@ -22,7 +25,7 @@ async function simulate(setting: Setting, seed: number): Promise<void> {
 const title = (setting: string): string =>
   `compositions keep their totals with ${setting}`;
 
-testSeeds(title("disks"), IS_GATE ? 1 : 3, (seed) => simulate("disks", seed));
+testSeeds(title("disks"), IS_GATE ? 1 : 2, (seed) => simulate("disks", seed));
 
 if (IS_GATE) Deno.test(leftOut(title("restores, and with PGlite")));
 else {

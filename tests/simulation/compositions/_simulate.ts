@@ -3,7 +3,6 @@
  * compensated has booked none.
  */
 import type { Node } from "@devts/devts";
-import { unfreeze } from "@devts/devts/backup";
 import { type App, mount } from "@devts/devts/define";
 import {
   type AppReport,
@@ -11,14 +10,9 @@ import {
   type SimulateAppOptions,
   type Simulation,
 } from "@devts/devts/testing";
-import { ChildRestartError } from "@devts/devts/workflows";
-import { propertiesOf } from "@devts/node/internal";
 import type { PGlite } from "@electric-sql/pglite";
-import {
-  backupWith,
-  MemoryFile,
-  restoreWith,
-} from "../../../devts/backup/_in_memory.ts";
+import { goBack } from "../_go_back.ts";
+import { lean } from "../_lean.ts";
 import { featuresOf, type Retention } from "./features.ts";
 import {
   hasTimeout,
@@ -44,13 +38,12 @@ class Service implements Retention {
   readonly keep: number = pick([1_000, 5_000, HOUR]);
   readonly keepFailed: number = pick([2_000, 10_000, HOUR]);
   isDown = true;
-  /** `true` once an operator has retried a child or a job. A forced restart of its parent would repeat that work. */
-  hasRetriedChild = false;
 
-  ask(_id: string, isFlaky: boolean): Promise<void> {
-    return isFlaky && this.isDown && Math.random() < 0.6
-      ? Promise.reject(new Error("the service is down"))
-      : Promise.resolve();
+  // deno-lint-ignore require-await -- the simulation delays `async` fakes
+  async ask(_id: string, isFlaky: boolean): Promise<void> {
+    if (isFlaky && this.isDown && Math.random() < 0.6) {
+      throw new Error("the service is down");
+    }
   }
 }
 
@@ -65,13 +58,7 @@ function onSome(
       "list",
       (app) => Array.fromAsync<{ id: string }>(app[feature].list(state)),
     );
-    // A run whose parent has handled its failure must not be retried.
-    const some = all.filter((one) =>
-      !(method === "retry" && propertiesOf(one).handling) && Math.random() < 0.7
-    );
-    if (method === "retry" && feature !== "roots" && some.length > 0) {
-      sim.env.hasRetriedChild = true;
-    }
+    const some = all.filter(() => Math.random() < 0.7);
     await Promise.allSettled(some.map(({ id }) =>
       sim.request<unknown>(
         `${method} ${feature} ${id.length > 30 ? id.slice(-6) : id}`,
@@ -84,6 +71,8 @@ function onSome(
 
 const ACTIONS: readonly [[string, Action], ...[string, Action][]] = [
   onSome("cancel", "sagas", "running"),
+  onSome("cancel", "sagas", "failed"),
+  onSome("cancel", "roots", "failed"),
   onSome("cancel", "tasks", "running"),
   onSome("remove", "tasks", "failed"),
   onSome("remove", "tasks", "done"),
@@ -92,41 +81,21 @@ const ACTIONS: readonly [[string, Action], ...[string, Action][]] = [
   onSome("retry", "roots", "failed"),
   onSome("retry", "parts", "failed"),
   onSome("retry", "sagas", "failed"),
+  onSome("retry", "tasks", "failed"),
   [
     "cancel a root",
     (sim) => sim.request("cancel r1", (app) => app.roots.cancel("r1")),
   ],
-  ["retry all jobs", (sim) => {
-    sim.env.hasRetriedChild = true;
-    return sim.request("retry-all", (app) => app.tasks.retryAll());
-  }],
+  [
+    "retry all jobs",
+    (sim) => sim.request("retry-all", (app) => app.tasks.retryAll()),
+  ],
   [
     "seek",
     (sim) =>
       sim.request("seek", (app) => app.mirror.seek("start", { repeat: true })),
   ],
 ];
-
-/** Backs the cluster up at a random time, and restores that backup a little later. */
-async function goBack(sim: Sim): Promise<void> {
-  const file = new MemoryFile();
-  await sim.sleep(4_000 * Math.random());
-  // A suspended server may go on with an earlier attempt, which would freeze the restored cluster.
-  const answered = new AbortController();
-  const { signal } = answered;
-  await sim.request("backup", async ({ node }) => {
-    if (signal.aborted) return;
-    // An interrupted attempt may have left the cluster frozen.
-    await unfreeze(node);
-    await backupWith(file, node, "file", { freeze: true, signal });
-  });
-  answered.abort();
-  await sim.sleep(2_000 * Math.random());
-  await sim.request(
-    "restore",
-    ({ node }) => restoreWith(file, node, "file", { overwrite: true }),
-  );
-}
 
 async function play(sim: Sim, setting: Setting): Promise<Tree[]> {
   const hasSql = typeof setting === "object";
@@ -140,7 +109,7 @@ async function play(sim: Sim, setting: Setting): Promise<Tree[]> {
     sim.sleep(10_000 * Math.random() ** 2).then(() => pick(habits)[1](sim));
   }
   await Promise.all([
-    setting === "backups" && goBack(sim),
+    setting === "backups" && goBack(sim, true),
     ...trees.map(async (tree) => {
       const { id } = tree;
       await sim.sleep(2_000 * Math.random());
@@ -160,15 +129,13 @@ async function repair(sim: Sim, trees: readonly Tree[]): Promise<void> {
     for (const tree of round < 3 ? trees : open) {
       await sim.request(`repair ${tree.id}`, async (app) => {
         const { state = "done" } = await app.roots.get(tree.id) ?? {};
-        if (state === "done") open.delete(tree);
+        if (state === "done" || state === "cancelled") open.delete(tree);
         if (state !== "failed") return;
         for await (const { id } of app.sagas.list("failed")) {
           await app.sagas.remove(id);
         }
-        await app.roots.retry(tree.id, { restart: !sim.env.hasRetriedChild });
-      }, { attempts: 1 }).catch((error) => {
-        if (error instanceof ChildRestartError) open.delete(tree);
-      });
+        await app.roots.retry(tree.id, { restart: true });
+      }, { attempts: 1 }).catch(() => {});
     }
     await sim.sleep(2_500);
   }
@@ -218,7 +185,7 @@ async function audit(
   }
 }
 
-export function simulateCompositions(
+export async function simulateCompositions(
   setting: Setting,
   more: Pick<
     SimulateAppOptions<never, never, never, never>,
@@ -227,7 +194,8 @@ export function simulateCompositions(
 ): Promise<AppReport> {
   const database = typeof setting === "object" ? setting : undefined;
   let end = 0;
-  return simulateApp({
+  using _ = lean();
+  return await simulateApp({
     ...more,
     database,
     ...setting === "copied disks" &&

@@ -140,7 +140,7 @@ export function featuresOf({ keep, keepFailed }: Retention) {
       try {
         if (!tree.isParallel) {
           for (const part of tree.parts) await one(part);
-        } else if (!tree.isSaga) await Promise.all(tree.parts.map(one));
+        } else if (!tree.awaitsAll) await Promise.all(tree.parts.map(one));
         else {
           const ends = await Promise.allSettled(tree.parts.map(one));
           for (const end of ends) {
@@ -154,7 +154,7 @@ export function featuresOf({ keep, keepFailed }: Retention) {
             await step.shielded.do(`undo ${id}`, insert(id, -1));
           } else await step.shielded.call(`undo ${id}`, at(id)).book(id, -1);
         }
-        // Without a further step, the failure is not handled, and `retryAll` rightly repeats its jobs.
+        // Without a further step, the failure is only a pause, and a retry rightly continues the saga.
         if (flow === "roots") await step.shielded.do("give up", () => {});
         throw error;
       }

@@ -26,6 +26,8 @@ export interface Tree {
   /** A saga undoes its finished parts if it fails or is cancelled. Other trees wait for a retry. */
   readonly isSaga: boolean;
   readonly isParallel: boolean;
+  /** `true` if it awaits parallel parts with `Promise.allSettled` instead of `Promise.all`. */
+  readonly awaitsAll: boolean;
   /** `true` if its parent chooses the id of the run. */
   readonly hasId: boolean;
   readonly timeout: number;
@@ -71,7 +73,17 @@ export function treeOf(
     };
   });
   const [isParallel, hasId] = [Math.random() < 0.4, Math.random() < 0.5];
-  return { id, kind: "run", isSaga, isParallel, hasId, timeout, parts };
+  const awaitsAll = Math.random() < 0.5;
+  return {
+    id,
+    kind: "run",
+    isSaga,
+    isParallel,
+    awaitsAll,
+    hasId,
+    timeout,
+    parts,
+  };
 }
 
 /** Returns the leaves that book a cent. */
@@ -92,7 +104,8 @@ export function rootOf(id: string): string {
 export function shapeOf(part: Part): string {
   const limit = part.timeout ? `<${part.timeout}` : "";
   if (part.kind !== "run") return part.kind + limit;
-  const parts = part.parts.map(shapeOf).join(part.isParallel ? " | " : "; ");
+  const bar = part.awaitsAll ? " || " : " | ";
+  const parts = part.parts.map(shapeOf).join(part.isParallel ? bar : "; ");
   const name = (part.isSaga ? "saga" : "run") + (part.hasId ? "#" : "");
   return `${name}(${parts})${limit}`;
 }
