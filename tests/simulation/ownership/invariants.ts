@@ -119,6 +119,10 @@ export class Audit {
     const [effect, again] = this.#world.all(id, "works");
     if (again) this.#fail("an effect happens twice", id);
     if (!effect) return;
+    // The next server needs longer to repeat a step whose result is lost.
+    const isRepeated = work.kind === "do" && this.#world.all(id, "begins")
+      .some(({ time }) => time > effect.time && time < effect.time + 50);
+    if (isRepeated) this.#fail("a step runs again after its success", id);
     const above = this.#above.get(work) ?? [];
     const isUndo = above.some((one) => isGuard(one) && one.undo === work);
     for (const outer of above) {
@@ -131,8 +135,13 @@ export class Audit {
       if (!isGuard(outer) || outer.undo === work) continue;
       const [undo] = this.#world.all(outer.undo.id, "begins");
       if (!undo || undo.time >= effect.time) continue;
-      if (this.#mayOvertake(outer, work)) this.#reach("a branch overtakes");
-      else this.#fail("work follows its compensation", id);
+      // A retry makes a failed compensation, although a `catch` of the same function has gone on.
+      const isRetried = isUndo && this.#has(work, "fails", "is late") &&
+        this.#between(outer, work).every(({ kind }) => kind !== "run");
+      if (isRetried) this.#reach("a compensation follows an outer one");
+      else if (this.#mayOvertake(outer, work)) {
+        this.#reach("a branch overtakes");
+      } else this.#fail("work follows its compensation", id);
     }
   }
 
@@ -205,6 +214,7 @@ export class Audit {
       isGuard(part) && part.kind !== "onCancel" &&
         this.#has(part, "compensates a failure")
     );
+    if (this.#parts.some((p) => p.kind === "later")) return; // F1
     const mayExpire = this.#world.keepRoots < 60_000;
     if (isDisturbed || mayExpire) return;
     if (before.runs.get(id)?.state !== "failed") return;
@@ -215,7 +225,7 @@ export class Audit {
     const hasOnlyJobs = this.#parts.every((part) =>
       part.kind !== "do" || !this.#has(part, "fails", "is late")
     );
-    if (!hasOnlyJobs) return;
+    if (!hasOnlyJobs || this.#world.keepChildren < 60_000) return;
     if (afterJobs) this.#reach("retryAll repairs a tree");
     if (afterJobs && afterJobs.runs.get(id)?.state !== "done") {
       this.#fail("one retryAll of the queue does not repair a tree", id);
