@@ -21,7 +21,7 @@ function endOf(id: string): string {
   if (id.endsWith("rejected")) return "0: ";
   if (id.endsWith("plain")) return `2: book,book,${check}pay`;
   if (id.endsWith("heavy")) return `1: book,${check}pay,refund 1`;
-  return `1: book,book,${check}pay,recall,refund 1`;
+  return `cancelled: book,book,${check}pay,recall,refund 1`;
 }
 
 function approved(ids: readonly string[]): string[] {
@@ -93,4 +93,43 @@ Deno.test({
   assertEquals(await web.ask("end", ...IDS), IDS.map(endOf), log());
   assertEquals(await web.ask("parcels", "running"), 0);
   assertEquals(await web.ask("parcels", "cancelled"), 200);
+});
+
+Deno.test({
+  name:
+    "failed runs are cancelled, and one retryAll of a queue continues the others, through kills",
+  ignore: POSTGRES_BIN === undefined,
+}, async () => {
+  await using stack = new AsyncDisposableStack();
+  const { url } = stack.use(await Postgres.start());
+  const secret = encodeSecret(createSecret());
+  const start = async (role: string): Promise<Server> => {
+    const server = stack.use(new Server([...COMMAND, url, secret, role]));
+    await server.ask("owned");
+    return server;
+  };
+  const [first, second, _last, web] = await Promise.all([
+    start("old"),
+    start("old"),
+    start("old"),
+    start("web"),
+  ]);
+  const ids = Array.from({ length: 100 }, (_, n) => `gift ${n}`);
+  const [withdrawn, kept] = [ids.slice(0, 50), ids.slice(50)];
+  await web.ask("give", ...ids);
+  assertEquals(await web.ask("given", "failed", ...ids), ids.map(() => "pay"));
+
+  // Each kill meets requests on their way through the trees.
+  await web.ask("withdraw", ...withdrawn);
+  await first.kill();
+  assert(Number(await web.ask("reprint")) >= kept.length);
+  await second.kill();
+  assertEquals(
+    await web.ask("given", "done", ...kept),
+    kept.map(() => "pay,print,send"),
+  );
+  assertEquals(
+    await web.ask("given", "cancelled", ...withdrawn),
+    withdrawn.map(() => "pay,unwrap,refund"),
+  );
 });

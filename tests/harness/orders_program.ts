@@ -1,7 +1,8 @@
 // deno-lint-ignore-file no-console -- it answers on stdout
 
 /**
- * A server with orders that await a method, a job and a run for each parcel. Its arguments are the URL of the database,
+ * A server with orders that await a method, a job and a run for each parcel, and with gifts whose child awaits a
+ * printer that is out of order. Its arguments are the URL of the database,
  * the secret and its role: `old`, `patched` or `web`. It takes the commands of `command_process.ts`.
  */
 import process from "node:process";
@@ -12,7 +13,12 @@ import { backup, restore } from "@devts/devts/backup";
 import { jobs, PermanentError } from "@devts/devts/jobs";
 import { KeyedObject, objects } from "@devts/devts/objects";
 import { postgres } from "@devts/devts/storage/postgres";
-import { type RunFilter, workflow } from "@devts/devts/workflows";
+import {
+  type RunFilter,
+  type Step,
+  workflow,
+  type WorkflowError,
+} from "@devts/devts/workflows";
 
 const [url = "", secret = "", role] = process.argv.slice(2);
 const storage = postgres(url, { callOnly: role === "web" });
@@ -41,7 +47,7 @@ const parcels = node.use(
     try {
       await step.waitFor("delivered");
     } catch (error) {
-      await step.call("recall", accounts.get(order), "add", "recall");
+      await step.shielded.call("recall", accounts.get(order), "add", "recall");
       throw error;
     }
   }),
@@ -66,14 +72,62 @@ const orders = node.use(
     return ends.length - lost;
   }),
 );
+const cards = node.use("cards", jobs<string>({ attempts: 1 }));
+const wrappings = node.use(
+  "wrappings",
+  workflow((step, gift: string) =>
+    undoneAtCancel(step, gift, "unwrap", step.call("print", cards, gift))
+  ),
+);
+const gifts = node.use(
+  "gifts",
+  workflow(async (step) => {
+    const gift = step.runId;
+    await step.call("pay", accounts.get(gift), "add", "pay");
+    await undoneAtCancel(
+      step,
+      gift,
+      "refund",
+      step.call("wrap", wrappings, gift),
+    );
+    await step.call("send", accounts.get(gift), "add", "send");
+  }),
+);
 if (role !== "web") {
+  cards.work(async (id, { publish }) => {
+    const repairs = await accounts.get("printer").entries();
+    if (repairs.length === 0) throw new Error("the printer is out of order");
+    await sleep(100 * Math.random());
+    publish(accounts.get(id), "add", "print");
+  });
   checks.work((id, { publish }) => publish(accounts.get(id), "add", "check"));
 }
 exitOnSignal(node);
 await node.start({ listen: "tcp://127.0.0.1:0" });
 
+/** Awaits some work, and compensates only for a cancel, so that a failure waits for a retry. */
+async function undoneAtCancel(
+  step: Step,
+  id: string,
+  undo: string,
+  work: Promise<unknown>,
+): Promise<void> {
+  try {
+    await work;
+  } catch (error) {
+    if (error instanceof Error && error.name === "AbortError") {
+      await step.shielded.call(undo, accounts.get(id), "add", undo);
+    }
+    throw error;
+  }
+}
+
 function parcelsOf(order: string): [string, string] {
   return [`${order} a`, `${order} b`];
+}
+
+function reasonOf(error: WorkflowError): string {
+  return error.reason ?? String(error);
 }
 
 /** Returns a command that does something for each of its arguments. */
@@ -102,9 +156,20 @@ const COMMANDS: Readonly<Record<string, (...args: string[]) => unknown>> = {
     await orders.cancel(id);
   }),
   end: each(async (id) => {
-    const result = await orders.result(id).catch(String);
+    const result = await orders.result(id).catch(reasonOf);
     return `${result}: ${(await accounts.get(id).entries()).toSorted()}`;
   }),
+  give: each((id) => gifts.start(undefined, { id })),
+  withdraw: each((id) => gifts.cancel(id)),
+  async reprint() {
+    await accounts.get("printer").add("repair");
+    return await cards.retryAll();
+  },
+  given: (state, ...ids) =>
+    Promise.all(ids.map(async (id) => {
+      while ((await gifts.get(id))?.state !== state) await sleep(200);
+      return (await accounts.get(id).entries()).join();
+    })),
   // The test names a state.
   parcels: async (state) =>
     (await Array.fromAsync(parcels.list(state as RunFilter))).length,

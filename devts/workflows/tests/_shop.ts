@@ -43,10 +43,12 @@ export class Shop {
   queue(
     name: string,
     handler: Parameters<Queue["work"]>[0],
-    options: JobsOptions = {},
+    { doneOnReturn = false, ...options }: JobsOptions & {
+      doneOnReturn?: boolean;
+    } = {},
   ): Queue {
-    const queue = this.#use(name, jobs({ attempts: 1, ...options }));
-    queue.work(handler);
+    const queue = this.#use<Queue>(name, jobs({ attempts: 1, ...options }));
+    queue.work(handler, { doneOnReturn });
     return queue;
   }
 

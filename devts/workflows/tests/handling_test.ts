@@ -236,7 +236,7 @@ Deno.test("a failed job is handled if an ancestor is removed while its run goes 
   ]);
 });
 
-Deno.test("a job is let go if its run is removed by a server that lacks the queue", async () => {
+Deno.test("no retry runs a job whose run was removed by a server that lacks the queue", async () => {
   await using lab = new Lab();
   const queue = jobs<null, void>({ attempts: 1 });
   const pay = (step: Step): Promise<void> => step.call("pay", payments, null);
@@ -248,13 +248,15 @@ Deno.test("a job is let go if its run is removed by a server that lacks the queu
   flow = await lab.deploy(pay);
   await flow.remove(id);
   await lab.clock.advance(1_000);
-  // The cancel waits in the outbox of the run, while the job fails.
   payments = await lab.restart((node) => node.use("payments", queue));
   payments.work(decline);
   await lab.clock.advance(1_000);
   await lab.deploy(pay);
   payments = lab.use("payments", queue);
+  payments.work(() => void lab.seen.push("pay"));
+  await payments.retryAll();
   await lab.clock.advance(HOUR);
+  assertEquals(lab.seen, []);
   const failed = await Array.fromAsync(payments.list("failed"));
   assertEquals(failed.map(({ handling }) => handling), ["handled"]);
 });

@@ -155,6 +155,6 @@ async function atRest(
   const jobs = await Array.fromAsync(app.tasks.list("failed"));
   return {
     runs: new Map(runs.flatMap((run) => run ? [[run.id, run]] : [])),
-    failedJobs: new Map(jobs.map((job) => [job.data.id, job])),
+    failedJobs: new Map(jobs.map((job) => [job.data?.id ?? "", job])),
   };
 }
