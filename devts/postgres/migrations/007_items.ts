@@ -37,8 +37,9 @@ begin
 end $$;
 
 -- In a rebuild, this drops the rows of publish(), of the option "transaction" and of the functions for SQL alike.
-create function drop_row() returns trigger language plpgsql as 'begin return null; end';
-create trigger muted before insert on outbox for each row
-  when (current_setting('devts.muted', true) = 'on') execute function drop_row();
+-- A trigger would need a new function, which fails pg_restore --clean of an earlier dump. "add_group_job" reads the
+-- number of its row from the sequence, so a dropped row takes one too.
+create rule muted as on insert to outbox
+  where case when current_setting('devts.muted', true) = 'on' then nextval('versions') > 0 end do instead nothing;
 `,
 };

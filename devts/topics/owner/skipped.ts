@@ -8,22 +8,14 @@ import {
 } from "../../work/attempts/doubts.ts";
 import type { Receipts } from "../../work/attempts/receipts.ts";
 import { pieceOf } from "../identity.ts";
-import type { Finished, HandlerItems, Report, Task } from "../messages.ts";
+import type { Finished, HandlerItems, Report } from "../messages.ts";
 import type { DeadLetters } from "./dead_letters.ts";
-import type { GroupContext } from "./group.ts";
+import type { Begun, GroupContext } from "./group.ts";
 import { padded, prefixOf, SKIPPED } from "./rows.ts";
 
 /** The error of the dead letter that such a message can become. */
 const UNFINISHED =
   "a seek has skipped it after its once() had committed, and its handler has not finished, so what that publishes after once() is missing. Retry it to finish the handler, or discard it";
-
-/** A message for which a handler may have run. `session` and `turn` are those of its worker. */
-export interface Begun extends Omit<Doubt, "since"> {
-  readonly task: Task;
-  readonly round: number;
-  readonly session: number;
-  readonly turn: number;
-}
 
 interface SkippedRow extends Begun, Doubt {
   readonly consumer: string;

@@ -626,11 +626,14 @@ const RULES: Readonly<Record<string, Rule>> = {
   "a rebuild publishes nothing twice, and misses nothing": {
     async check(shop) {
       const notes = new Notes(shop.node);
-      const mails = shop.node.use("mails", shop.parts.jobs<string>(PATIENT));
+      const mails = shop.node.use(
+        "mails",
+        shop.parts.jobs<string>({ ...PATIENT, fair: true }),
+      );
       const sales = shop.node.use("sales", shop.parts.topic<string>(TOPIC));
       let isBroken = true;
       const add =
-        `select ${shop.schema}.add_job('${shop.name}', 'mails', to_jsonb($1::text))`;
+        `select ${shop.schema}.add_group_job('${shop.name}', 'mails', $1, to_jsonb($1::text))`;
       sales.consumeBatches("sell", async (all, context) => {
         const breaks = (item: string): boolean =>
           isBroken && all.some(({ data }) => data === item);
