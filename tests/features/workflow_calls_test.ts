@@ -51,8 +51,8 @@ function parcelOf(
     try {
       await step.waitFor("go");
     } catch (error) {
-      await step.sleep("return", MINUTE);
-      await step.do("unpack", () => void notes.push(`unpack ${name}`));
+      await step.shielded.sleep("return", MINUTE);
+      await step.shielded.do("unpack", () => void notes.push(`unpack ${name}`));
       throw error;
     }
     return name;
@@ -147,9 +147,9 @@ Deno.test("a failure passes up three levels, and retry passes down without repea
     ),
   );
   const id = await orders.start();
+  await clock.advance(2 * MINUTE);
   const { name, message } = await causeOf(orders.result(id));
   assertEquals([name, message], ["RangeError", "no paper"]);
-  await clock.advance(2 * MINUTE);
   isBroken = false;
   await orders.retry(id);
   assertEquals(await orders.result(id), ["early", "late"]);
@@ -170,11 +170,11 @@ Deno.test("cancel lets the children compensate before their parent, which learns
         step.call("label", labels, null),
       ]);
       const states = ends.map(({ status }) => status).join();
-      await step.do("refund", () => void notes.push(states));
+      await step.shielded.do("refund", () => void notes.push(states));
     }),
   );
   const id = await orders.start();
-  await parcels.send("a", "go");
+  await parcels.send("a", "go", null, { early: true });
   await clock.advance(MINUTE);
   await orders.cancel(id);
   await clock.advance(MINUTE / 2);
@@ -333,7 +333,7 @@ Deno.test("a child that was cancelled gets other step ids at a retry, also once 
   assertEquals(new Set(ids).size, 2);
 });
 
-Deno.test("a child compensates once, if it was cancelled before its parent, or the parent returns during its cancel", async () => {
+Deno.test("a child compensates once, if it was cancelled before its parent", async () => {
   using clock = testClock();
   await using node = nodeOf();
   const notes: string[] = [];
@@ -341,7 +341,7 @@ Deno.test("a child compensates once, if it was cancelled before its parent, or t
   const stubborn = node.use(
     "stubborn",
     workflow((step) =>
-      step.waitFor("go").catch(() => step.sleep("think", 5 * MINUTE))
+      step.waitFor("go").catch(() => step.shielded.sleep("think", 5 * MINUTE))
     ),
   );
   const orders = node.use(
@@ -359,11 +359,11 @@ Deno.test("a child compensates once, if it was cancelled before its parent, or t
   await clock.advance(MINUTE / 2);
   await orders.cancel(id);
   await clock.advance(10 * MINUTE);
-  assertEquals((await orders.get(id))?.state, "done");
+  assertEquals((await orders.get(id))?.state, "cancelled");
   assertEquals(notes, ["pack a", "unpack a"]);
 });
 
-Deno.test("a failed parent keeps the result of a job that was retried alone", async () => {
+Deno.test("the retry of a job continues its failed parent", async () => {
   using clock = testClock();
   await using node = nodeOf();
   let runs = 0;
@@ -376,34 +376,8 @@ Deno.test("a failed parent keeps the result of a job that was retried alone", as
   const id = await orders.start();
   await causeOf(orders.result(id));
   await labels.retry((await orders.get(id))?.steps[0]?.child?.id ?? "");
-  await clock.advance(DAY);
-  await orders.retry(id);
+  await clock.advance(0);
   assertEquals([await orders.result(id), runs], [2, 2]);
-});
-
-Deno.test("a run that ends cancels the open children of its failed child", async () => {
-  using clock = testClock();
-  await using node = nodeOf();
-  const notes: string[] = [];
-  const parcels = node.use("parcels", workflow(parcelOf(notes)));
-  const stock = node.use("stock", objects(Stock));
-  const shipments = node.use(
-    "shipments",
-    workflow((step) =>
-      Promise.all([
-        step.call("ship", parcels, "a"),
-        step.sleep("rest", MINUTE)
-          .then(() => step.call("take", stock.get("tea"), "take", 6)),
-      ])
-    ),
-  );
-  const orders = node.use(
-    "orders",
-    workflow((step) => step.call("ship", shipments).then(() => {}, () => {})),
-  );
-  await orders.start();
-  await clock.advance(5 * MINUTE);
-  assertEquals(notes, ["pack a", "unpack a"]);
 });
 
 Deno.test("while a queue is full, a step waits for room, and its timeout and its cancel do not", async () => {
@@ -528,7 +502,10 @@ Deno.test("a cancel rejects the steps beside shielded ones, which go on", async 
           if (attempt === 1) throw new Error("again");
         }),
       ]);
-      return await step.do("report", () => ends.map(({ status }) => status[0]));
+      return await step.shielded.do(
+        "report",
+        () => ends.map(({ status }) => status[0]),
+      );
     }),
   );
   const id = await orders.start();
@@ -536,7 +513,9 @@ Deno.test("a cancel rejects the steps beside shielded ones, which go on", async 
   await orders.cancel(id);
   await clock.advance(10 * MINUTE);
   await parcels.send("b", "go");
-  assertEquals((await orders.result(id)).join(""), "rrfff");
+  await clock.advance(0);
+  const { state, steps = [] } = await orders.get(id) ?? {};
+  assertEquals([state, steps.at(-1)?.result], ["cancelled", [..."rrfff"]]);
 });
 
 Deno.test("the log warns if a cancel rejects a step after a failure, and not otherwise", async () => {
@@ -559,59 +538,12 @@ Deno.test("the log warns if a cancel rejects a step after a failure, and not oth
     await orders.cancel(id);
     await clock.advance(MINUTE);
   }
-  assertEquals(log.of("warn").join().match(/\w+(?=" is cancelled after)/g), [
+  assertEquals(log.of("warn").join().match(/(?<=refused the step ")\w+/g), [
     "return",
   ]);
 });
 
-Deno.test("the log warns once if Promise.all abandons a child, and not of Promise.allSettled", async () => {
-  using clock = testClock();
-  const log = new Log();
-  await using node = nodeOf(log);
-  const stock = node.use("stock", objects(Stock));
-  const parcels = node.use("parcels", workflow(parcelOf([])));
-  const orders = node.use(
-    "orders",
-    workflow(async (step, isSafe: boolean) => {
-      const all = [
-        step.call("ship", parcels, "a"),
-        step.call("take", stock.get("tea"), "take", 6),
-      ];
-      await (isSafe ? Promise.allSettled(all) : Promise.all(all))
-        .catch(() => step.sleep("think", DAY));
-    }),
-  );
-  const counts = [];
-  for (const isSafe of [true, false, false]) {
-    await orders.start(isSafe);
-    await clock.advance(MINUTE);
-    counts.push(log.of("warn").filter((one) => /allSettled/.test(one)).length);
-  }
-  assertEquals(counts, [0, 1, 1]);
-});
-
-Deno.test("nor does it warn if Promise.all fails the run, whose retry needs the child", async () => {
-  using clock = testClock();
-  const log = new Log();
-  await using node = nodeOf(log);
-  const stock = node.use("stock", objects(Stock));
-  const parcels = node.use("parcels", workflow(parcelOf([])));
-  const orders = node.use(
-    "orders",
-    workflow((step) =>
-      Promise.all([
-        step.call("ship", parcels, "a"),
-        step.call("take", stock.get("tea"), "take", 6),
-      ])
-    ),
-  );
-  const id = await orders.start();
-  await clock.advance(MINUTE);
-  assertEquals((await orders.get(id))?.state, "failed");
-  assertEquals(log.of("warn").filter((one) => /allSettled/.test(one)), []);
-});
-
-Deno.test("a call of an async method is reported, although the function catches its error", async () => {
+Deno.test("a call of an async method fails the run, although the function catches its error", async () => {
   class Slow extends KeyedObject {
     async take(): Promise<void> {}
   }
@@ -630,8 +562,8 @@ Deno.test("a call of an async method is reported, although the function catches 
     ),
   );
   const id = await orders.start();
-  assertEquals(await orders.result(id), "sold out");
-  assertEquals(failures, [["step", id, "take"]]);
+  await causeOf(orders.result(id));
+  assertEquals(failures, [["run", id, undefined]]);
   assertStringIncludes(log.of("warn").join(), "is async");
 });
 

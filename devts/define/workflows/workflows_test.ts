@@ -212,7 +212,7 @@ Deno.test("after a cancel, only the shielded steps run of those that are not awa
   await flow.cancel("r");
   // The logger has read the time during a turn, which is no mistake of the function.
   assertEquals((await server.later(flow)).state, "cancelled");
-  assertMatch(server.log.warnings.join(), /"ship" does not begin/);
+  assertMatch(server.log.warnings.join(), /refused the step "ship"/);
   assertEquals(await server.notes(), ["refunded"]);
 });
 
@@ -231,41 +231,6 @@ Deno.test("a loop that catches each cancel fails, and a retry lets a long one fi
   );
   await flow.retry("r");
   assertEquals((await server.later(flow)).state, "cancelled");
-});
-
-Deno.test("a wait that is left behind fails the run, or causes a warning if an async function hides it", async () => {
-  await using server = new Server();
-  const stateAfter = async (
-    leave: (step: Step) => unknown,
-    options?: WorkflowOptions,
-  ): Promise<string> => {
-    const flow = await server.start(async (step) => {
-      await leave(step);
-      await step.waitFor(["paid", "dropped"], { timeout: HOUR });
-    }, options);
-    return (await server.later(flow)).state;
-  };
-  const hidden = (step: Step): unknown =>
-    Promise.race([
-      (async () => await step.waitFor("paid"))(),
-      step.sleep("late", 1),
-    ]);
-  assertEquals(await stateAfter(hidden, { waitOrder: "latest" }), "done");
-  assertEquals(server.log.warnings, []);
-  assertEquals(await stateAfter(hidden), "done");
-  assertMatch(server.log.warnings.join(), /use step\.race/);
-  const fail = (): Promise<void> => Promise.reject(new Error("no"));
-  const visible: ((step: Step) => unknown)[] = [
-    (step) =>
-      Promise.race([
-        step.sleep("late", 1).then(String),
-        step.waitFor("paid").then(String),
-      ]),
-    (step) => Promise.any([step.waitFor("paid"), step.sleep("late", 1)]),
-    (step) =>
-      Promise.all([step.waitFor("paid"), step.do("s", fail)]).catch(String),
-  ];
-  for (const leave of visible) assertEquals(await stateAfter(leave), "failed");
 });
 
 Deno.test("a second start needs an equal input, and a message needs a run", async () => {

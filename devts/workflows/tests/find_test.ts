@@ -125,7 +125,7 @@ Deno.test("labels reach old runs, and follow their states until they expire", as
   await using lab = new Lab();
   const old = await lab.deploy(code, {}, FEW);
   await old.start("wait", { id: "a" });
-  await old.send("unstarted", "go");
+  await old.send("unstarted", "go", null, { early: true });
   await assertRejects(
     () => old.find({ input: "wait" }),
     TypeError,

@@ -14,6 +14,8 @@ import { eventually } from "../../../node/tests/_support.ts";
 import { PermanentError, type Step, WorkflowError } from "../mod.ts";
 import { DAY, HOUR, idsOf, Lab, MINUTE, START } from "./_lab.ts";
 
+const EARLY = { early: true };
+
 async function reasonOf(result: Promise<unknown>): Promise<string> {
   return (await assertRejects(() => result, WorkflowError)).reason;
 }
@@ -26,9 +28,9 @@ Deno.test("messages may come before the start, twice, and too late", async () =>
     await step.waitFor("m"),
     await step.waitFor("m", { timeout: HOUR }),
   ]);
-  await flow.send("r", "m", 1, { id: "a" });
-  await flow.send("r", "m/other", 9);
-  await flow.send("r", "m", 2);
+  await flow.send("r", "m", 1, { ...EARLY, id: "a" });
+  await flow.send("r", "m/other", 9, EARLY);
+  await flow.send("r", "m", 2, EARLY);
   assertEquals(await flow.get("r"), null);
   await flow.start(undefined, { id: "r" });
   await lab.clock.advance(30 * DAY);
@@ -52,9 +54,9 @@ Deno.test("unread messages are bounded, and those of a run that never starts exp
     {},
     { maxMessages: 2 },
   );
-  await flow.send("r", "m");
-  await flow.send("r", "m");
-  assertEquals(await reasonOf(flow.send("r", "m")), "full");
+  await flow.send("r", "m", 1, EARLY);
+  await flow.send("r", "m", 2, EARLY);
+  assertEquals(await reasonOf(flow.send("r", "m", 3, EARLY)), "full");
   await lab.clock.advance(DAY);
   const { refusedMessages, expiredMessages } = flow.counters;
   assertEquals([refusedMessages, expiredMessages], [1, 2]);
@@ -75,7 +77,7 @@ Deno.test("an id is taken while its run is kept, and list follows each state", a
   });
   for (const id of ["return", "fail", "cancel", "wait"]) {
     await flow.start(id, { id });
-    await flow.start("again", { id });
+    await flow.start(id, { id });
     await lab.clock.advance(0);
   }
   await flow.cancel("cancel");
@@ -136,8 +138,8 @@ Deno.test("cancel aborts a step and waits for the others, and then compensation 
     try {
       await Promise.all([charge, ship, step.sleep("rest", DAY)]);
     } catch (error) {
-      await step.do("refund", lab.effect(`refund ${await charge}`));
-      await step.sleep("cool down", HOUR);
+      await step.shielded.do("refund", lab.effect(`refund ${await charge}`));
+      await step.shielded.sleep("cool down", HOUR);
       throw error;
     }
   });
@@ -155,57 +157,31 @@ Deno.test("cancel aborts a step and waits for the others, and then compensation 
   assertEquals(await flow.cancel("unknown"), false);
 });
 
-Deno.test("a step that returns after cancel has succeeded, also without a result", async () => {
+Deno.test("a step that returns after cancel has succeeded, unless it has read its signal", async () => {
   await using lab = new Lab();
+  const gate = Promise.withResolvers<void>();
   const flow = await lab.deploy(async (step) => {
-    await step.do("charge", async ({ signal }) => {
-      lab.seen.push("charge");
-      await new Promise((resolve) => signal.onabort = resolve);
-    });
-    await step.sleep("rest", DAY)
-      .finally(() => step.do("refund", lab.effect("refund")));
+    await Promise.allSettled([
+      step.do("deaf", () => gate.promise),
+      step.do("stream", async ({ signal }) => {
+        lab.seen.push("stream");
+        await new Promise((resolve) => signal.onabort = resolve);
+        return "a part";
+      }),
+    ]);
   });
   const id = await flow.start();
-  await eventually(() => lab.seen.includes("charge"));
+  await eventually(() => lab.seen.length > 0);
   await flow.cancel(id);
+  gate.resolve();
   assertEquals(await reasonOf(flow.result(id)), "cancelled");
-  assertEquals(lab.seen, ["charge", "refund"]);
+  assertEquals(
+    (await flow.get(id))?.steps.map(({ state }) => state),
+    ["done", "cancelled"],
+  );
 });
 
-Deno.test("a run that has caught its cancellation can be cancelled again", async () => {
-  await using lab = new Lab();
-  const flow = await lab.deploy(async (step) => {
-    await Promise.allSettled([step.sleep("first", DAY)]);
-    await step.sleep("second", DAY);
-  });
-  const id = await flow.start();
-  for (let n = 0; n < 2; n++) {
-    assertEquals(await flow.cancel(id), true);
-    await lab.clock.advance(0);
-  }
-  assertEquals(await reasonOf(flow.result(id)), "cancelled");
-});
-
-Deno.test("after cancel, a branch compensates only while the function awaits it", async () => {
-  await using lab = new Lab();
-  const flow = await lab.deploy(async (step, isAwaited: boolean) => {
-    const branches = [
-      step.sleep("remind", DAY),
-      step.waitFor("paid").finally(() => step.do("undo", lab.effect("undo"))),
-    ];
-    if (isAwaited) await Promise.allSettled(branches);
-    await Promise.all(branches);
-  });
-  for (const isAwaited of [false, true]) {
-    const id = await flow.start(isAwaited);
-    await lab.clock.advance(0);
-    await flow.cancel(id);
-    assertEquals(await reasonOf(flow.result(id)), "cancelled");
-    assertEquals(lab.seen, isAwaited ? ["undo"] : []);
-  }
-});
-
-Deno.test("a cancel that a failure has overtaken does not cancel the retry", async () => {
+Deno.test("a cancel makes an earlier failure pointless", async () => {
   await using lab = new Lab();
   const slow = Promise.withResolvers<void>();
   const flow = await lab.deploy((step) =>
@@ -222,9 +198,8 @@ Deno.test("a cancel that a failure has overtaken does not cancel the retry", asy
   );
   await flow.cancel(id);
   slow.resolve();
-  assertEquals(await reasonOf(flow.result(id)), "failed");
-  await flow.retry(id);
-  assertEquals(await flow.result(id), [undefined, undefined]);
+  assertEquals(await reasonOf(flow.result(id)), "cancelled");
+  assertEquals([await flow.retry(id), lab.seen], [false, ["check"]]);
 });
 
 Deno.test("a wait takes no message once the function has returned", async () => {
@@ -270,8 +245,10 @@ Deno.test("messages that a run has not read are counted, and get returns them fo
   const flow = await lab.deploy((step) => step.waitFor("a/b"));
   // They take several pages.
   const large = "x".repeat(600_000);
-  for (const data of [1, large, large, 4]) await flow.send("r", "a/b", data);
-  await flow.send("r", "z");
+  for (const data of [1, large, large, 4]) {
+    await flow.send("r", "a/b", data, EARLY);
+  }
+  await flow.send("r", "z", undefined, EARLY);
   await flow.result(await flow.start(undefined, { id: "r" }));
   const run = await flow.get("r");
   assertEquals(run?.unread, [
@@ -360,7 +337,7 @@ Deno.test("a run whose compensation fails is failed, and retry repeats only that
     const first = isCancelled
       ? step.sleep("rest", DAY)
       : step.do("provision", call("provision"));
-    await first.catch(() => step.do("refund", call("refund")));
+    await first.catch(() => step.shielded.do("refund", call("refund")));
   });
   for (const isCancelled of [false, true]) {
     isDown = true;
@@ -369,7 +346,11 @@ Deno.test("a run whose compensation fails is failed, and retry repeats only that
     assertEquals(await reasonOf(flow.result(id)), "failed");
     isDown = false;
     assertEquals(await flow.retry(id), true);
-    await flow.result(id);
+    await lab.clock.advance(0);
+    assertEquals(
+      (await flow.get(id))?.state,
+      isCancelled ? "cancelled" : "done",
+    );
     assertEquals(await flow.retry(id), false);
   }
   assertEquals(lab.seen, ["provision", "refund", "refund", "refund", "refund"]);
@@ -395,7 +376,7 @@ Deno.test("retry reopens the failed one of parallel branches", async () => {
   assertEquals(await reasonOf(flow.result(id)), "failed");
   await flow.retry(id);
   await flow.result(id);
-  assertEquals(lab.seen, ["a", "b", "a", "c"]);
+  assertEquals(lab.seen, ["a", "b", "c", "a"]);
 });
 
 Deno.test("remove ends a run without its code, and frees its id", async () => {
@@ -577,27 +558,4 @@ Deno.test("a cancel that finds no run is a warning if its start could be in an o
   assertEquals(warnings(), []);
   assertEquals(await orders.cancel("second"), false);
   assertMatch(warnings().join(), /await delivered/);
-});
-
-Deno.test("each cancel that a run ignores is reported once, and a shielded compensation is not", async () => {
-  await using lab = new Lab();
-  const flow = await lab.deploy(async (step) => {
-    await Promise.all(["a", "b"].map(async (name) => {
-      do {
-        await step.sleep(name, HOUR).catch(() =>
-          step.shielded.do("undo", () => {})
-        );
-      } while (step.runId === "deaf");
-    }));
-  });
-  for (const id of ["deaf", "tidy"]) await flow.start(undefined, { id });
-  for (const count of [1, 2]) {
-    for (const id of ["deaf", "tidy"]) await flow.cancel(id);
-    await lab.clock.advance(2 * HOUR);
-    const runs = [
-      ...lab.log.of("warn").join().match(/\w+(?=" goes on with)/g) ?? [],
-    ];
-    assertEquals(runs, new Array<string>(count).fill("deaf"));
-    assertEquals(flow.counters.ignoredCancels, count);
-  }
 });

@@ -318,7 +318,7 @@ Deno.test("a mistake in the function fails the run, and says what to do", async 
 Deno.test("under the test clock, a function that is not deterministic blocks its run", async () => {
   await using lab = new Lab();
   const flow = await lab.deploy(async (step) => {
-    if (Date.now() === START) await step.do("early", () => {});
+    if (lab.seen.push("call") === 1) await step.do("early", () => {});
     await step.sleep("rest", DAY);
   });
   const id = await flow.start();
@@ -411,7 +411,7 @@ Deno.test("a refused step rejects, so that finally runs, and a loop that catches
   }
 });
 
-Deno.test("under the test clock, a random value outside a step is logged, and stops only a replay that differs", async () => {
+Deno.test("under the test clock, a random value outside a step fails the run", async () => {
   await using lab = new Lab();
   const sources: Record<string, () => unknown> = {
     "Math.random()": () => Math.random(),
@@ -421,7 +421,7 @@ Deno.test("under the test clock, a random value outside a step is logged, and st
   const flow = await lab.deploy(async (step, source: string) => {
     await step.do("inside", () => Object.values(sources).map((one) => one()));
     sources[source]?.();
-    await step.sleep(source === "name" ? crypto.randomUUID() : "rest", HOUR);
+    await step.sleep("rest", HOUR);
   });
   for (const id of ["none", ...Object.keys(sources)]) {
     await flow.start(id, { id });
@@ -430,13 +430,6 @@ Deno.test("under the test clock, a random value outside a step is logged, and st
   await flow.result("none");
   for (const id of Object.keys(sources)) {
     const text = `calls ${id} outside a step`;
-    await flow.result(id);
-    assertStringIncludes(
-      lab.log.of("warn").join(),
-      `"${id}", the function ${text}`,
-    );
+    await assertRejects(() => flow.result(id), WorkflowError, text);
   }
-  const id = await flow.start("name");
-  await lab.clock.advance(HOUR);
-  await assertRejects(() => flow.result(id), WorkflowError, "is blocked");
 });
