@@ -67,6 +67,8 @@ class World {
   readonly #hasGroups: boolean;
   /** `true` if groups have limits. Each key then belongs to one group. */
   readonly #isLimited: boolean;
+  /** `true` if the queue may refuse a job that has only a group. */
+  readonly #needsKey: boolean;
   readonly #hasPacks: boolean;
   #queue!: Jobs<string, string>;
   #wasLong = false;
@@ -92,6 +94,8 @@ class World {
       keep: 5_500,
       keepFailed: 19_500,
     };
+    this.#needsKey = !rules.ratePerGroup &&
+      (this.#changesRules || Boolean(rules.ratePerKey));
     this.model = new Model(rules, Date.UTC(2030, 0, 1));
     this.#cluster = new DatabaseCluster(parts, rules, {
       seed,
@@ -188,15 +192,17 @@ class World {
           };
         }
         const id = this.#pick([undefined, this.#anyId(), `j${this.#int(999)}`]);
-        const options: AddOptions = {
+        const { group: picked, ...options } = {
           ...id === undefined ? {} : { id, replace: this.#random() < 0.4 },
           key: sameKey ?? this.#pick([...KEYS, `k${this.#int(20)}`]),
-          ...this.#hasGroups && { group: this.#pick(KEYS) },
+          group: this.#hasGroups ? this.#pick(KEYS) : "",
           priority: this.#pick([0, 0, 0, 1, -0.5]),
           delay: this.#pick([0, 0, 0, 1_000, 5_000, 12_000]),
         };
-        const own = this.#isLimited && options.key &&
-          { group: options.key.slice(2) };
+        const group = this.#isLimited && options.key
+          ? options.key.slice(2)
+          : picked;
+        const own = group && (options.key || !this.#needsKey) && { group };
         return {
           ...options,
           ...own,

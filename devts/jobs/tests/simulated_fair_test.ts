@@ -1,5 +1,5 @@
 /** Queues with `fair`: against the model, and in scenarios that each find a planted fault. */
-import { assert, assertEquals, assertRejects } from "@std/assert";
+import { assertEquals, assertRejects } from "@std/assert";
 import { testSeeds } from "../../../tests/harness/seeds.ts";
 import { mutantTest, type Mutation } from "../../../tests/harness/_mutant.ts";
 import { jobsWith } from "../jobs.ts";
@@ -167,16 +167,13 @@ for (const [name, [check, sizes, fault]] of Object.entries(RULES)) {
   ));
 }
 
-Deno.test("a group needs fair, and is a short text", async () => {
+Deno.test("groups take turns only with fair, and each is a short text", async () => {
   const scene = new Scene({ jobsWith, sizes: SIZES }, {});
   await scene.startServer();
   await scene.addGroups("ab", 2);
   assertEquals(await scene.run(4), "aabb");
-  assert(
-    scene.log.of("warn").some((line) => line.includes("option `fair: true`")),
-  );
   const queue = await scene.startClient(FAIR);
-  for (const group of ["x".repeat(201), "\0"]) {
+  for (const group of ["", "x".repeat(201), "\0"]) {
     await assertRejects(() => queue.add("", { group }), Error, "its group");
   }
 });

@@ -230,17 +230,16 @@ testRule(
   },
 );
 
-Deno.test("a job that escapes ratePerKey runs, and causes one warning", async () => {
-  const scene = await Scene.start(jobsWith, {
+Deno.test("a job that would escape ratePerKey is refused, and a stored one runs", async () => {
+  const scene = await Scene.start(jobsWith, { fair: true });
+  await scene.add("aaa", { delay: 20_000 });
+  await scene.failOver({
     fair: true,
     ratePerKey: { limit: 1, window: 60_000 },
   });
-  await scene.add("aaa");
-  assertEquals(await scene.startsIn(1_000), "aaa");
-  assertEquals(
-    scene.log.of("warn").filter((line) => line.includes("ratePerGroup")).length,
-    1,
-  );
+  await scene.work();
+  await assertRejects(() => scene.add("a"), TypeError, "ratePerGroup");
+  assertEquals(await scene.startsIn(21_000), "aaa");
 });
 
 Deno.test("malformed limits and groups are refused", async () => {
