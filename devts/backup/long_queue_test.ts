@@ -150,23 +150,29 @@ Deno.test("a queue that was whole is restored with more waiting jobs than maxJob
   assertEquals(await processed(small), NAMES);
 });
 
-Deno.test("three replicas refuse a queue that was whole, if they would delete its failed jobs", async () => {
+Deno.test("three replicas refuse a queue that was whole if they would delete its done jobs, and keep all failed ones", async () => {
   const file = new MemoryFile();
   const source = await Cluster.of(...THREE);
   const { mails } = source.server;
   await source.settle(
     mails.addMany(NAMES.map((data) => ({ data, attempts: 1 }))),
   );
-  mails.work(() => Promise.reject(new Error("no")));
+  const failing = mails.work(() => Promise.reject(new Error("no")));
   await source.pass(5_000);
   await source.backup(file);
+  const target = await start(THREE, 79);
+  await target.restore(file);
+  assertEquals((await target.settle(target.server.mails.counts())).failed, 80);
+
+  const done = new MemoryFile();
+  await source.settle(Promise.resolve(failing[Symbol.asyncDispose]()));
+  await source.settle(mails.retryAll());
+  await processed(source);
+  await source.backup(done);
   const small = await start(THREE, 79);
   await assertRejects(
-    () => small.restore(file),
+    () => small.restore(done),
     Error,
     "has 80 jobs in one state",
   );
-  const target = await start(THREE, 80);
-  await target.restore(file);
-  assertEquals((await target.settle(target.server.mails.counts())).failed, 80);
 });
