@@ -259,7 +259,7 @@ const RULES: Readonly<
   ],
   "50: a second start needs the same input": [
     "values.ts",
-    "isDeepStrictEqual(one, other)",
+    "isSameData(one, other)",
     "true",
     /causes no RunConflictError/,
     "runShortKinds",
