@@ -117,7 +117,7 @@ async function repair(
   const { length: entries } = world.entries;
   world.isDown = false;
   let afterJobs: Snapshot | null = null;
-  if (retriesAll || Math.random() < 0.5) {
+  if (retriesAll || Math.random() < 0.6) {
     await app.tasks.retryAll();
     afterJobs = await atRest(app, world, trees);
   }

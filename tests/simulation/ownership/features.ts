@@ -112,6 +112,11 @@ function functionOf(
       }
     }
 
+    async function later(parts: readonly Part[]): Promise<void> {
+      const all = parts.map((one) => isWork(one) ? start(one) : perform(one));
+      for (const one of all.reverse()) await one;
+    }
+
     async function perform(part: Part): Promise<unknown> {
       if (isWork(part)) {
         return await start(part) || world.note(part.id, "resolves early");
@@ -130,8 +135,7 @@ function functionOf(
         case "race":
           return await Promise.race(part.parts.map(perform));
         case "later":
-          for (const one of part.parts.map(perform).reverse()) await one;
-          return;
+          return await later(part.parts);
         case "allSettled":
           for (const end of await Promise.allSettled(part.parts.map(perform))) {
             if (end.status === "rejected") throw end.reason;
@@ -161,7 +165,7 @@ export function appOf(
   const job = define.jobs(
     "tasks",
     (work: Work, context) => handle(world, work, context),
-    ofChildren,
+    { ...rules, keepFailed: world.keepJobs },
   );
   if (world.form === "define") {
     const code = functionOf(world, (kind) => kind === "job" ? job : children);

@@ -109,6 +109,21 @@ export class Audit {
       this.#has(part, "rejects with its own failure");
   }
 
+  /** The paused branches of such a run then go on, with their shielded steps only. */
+  #mayUnwind(outer: Part, work: Work): boolean {
+    const path = [...this.#between(outer, work), work];
+    const at = path.slice(0, -1).findIndex((one) => this.#isTakenOver(one));
+    return at >= 0 &&
+      path.slice(at + 1).some((one) => "isShielded" in one && one.isShielded);
+  }
+
+  /** A function that is set aside can fail unseen. Any later step may rest on that failure, so no retry repeats it. */
+  #failsAside(part: Part): boolean {
+    const [first] = part.kind === "later" ? part.parts : [];
+    return first !== undefined && !isWork(first) &&
+      walk(first).some(([one]) => this.#has(one, "fails", "is late"));
+  }
+
   // The invariants
 
   #checkWork(work: Work): void {
@@ -126,9 +141,7 @@ export class Audit {
     const above = this.#above.get(work) ?? [];
     const isUndo = above.some((one) => isGuard(one) && one.undo === work);
     for (const outer of above) {
-      const mayUnwind = isUndo &&
-        this.#between(outer, work).some((one) => this.#isTakenOver(one));
-      if (mayUnwind) continue;
+      if (this.#mayUnwind(outer, work)) continue;
       if (this.#isOver(outer) && (this.#end(outer)?.ended ?? 0) < effect.time) {
         this.#fail("work follows the end of a run above it", id);
       }
@@ -180,6 +193,12 @@ export class Audit {
       record?.state === "done" && last?.kind === "do" && !mayBeCancelled &&
       run === this.#tree && !this.#has(last, "works")
     ) this.#fail("a run is done, but its last step has failed", id);
+    const { runs } = this.#repair.before;
+    const parent = runs.get(this.#runsAbove(run).at(-1)?.id ?? "");
+    const step = parent?.steps.find(({ name }) => name === id);
+    if (step?.state === "failed" && runs.get(id)?.state === "done") {
+      this.#fail("a child is retried without its parent", id);
+    }
     if (!cancel || !record) return;
     for (const part of [...inFunction(run.body), ...last ? [last] : []]) {
       if (!("isShielded" in part) || part.isShielded) continue;
@@ -209,12 +228,11 @@ export class Audit {
     const { before, entries, afterJobs, afterRoots } = this.#repair;
     const { id } = this.#tree;
     const isDisturbed = this.#parts.some((part) =>
-      "timeout" in part && part.timeout > 0 ||
+      "timeout" in part && part.timeout > 0 || this.#failsAside(part) ||
       this.#has(part, "may be cancelled", "may be removed") ||
       isGuard(part) && part.kind !== "onCancel" &&
         this.#has(part, "compensates a failure")
     );
-    if (this.#parts.some((p) => p.kind === "later")) return; // F1
     const mayExpire = this.#world.keepRoots < 60_000;
     if (isDisturbed || mayExpire) return;
     if (before.runs.get(id)?.state !== "failed") return;
@@ -225,7 +243,8 @@ export class Audit {
     const hasOnlyJobs = this.#parts.every((part) =>
       part.kind !== "do" || !this.#has(part, "fails", "is late")
     );
-    if (!hasOnlyJobs || this.#world.keepChildren < 60_000) return;
+    // A failed job expires even while it is owned. A retry of the root adds it again.
+    if (!hasOnlyJobs || this.#world.keepJobs < 60_000) return;
     if (afterJobs) this.#reach("retryAll repairs a tree");
     if (afterJobs && afterJobs.runs.get(id)?.state !== "done") {
       this.#fail("one retryAll of the queue does not repair a tree", id);
@@ -315,7 +334,7 @@ export class Audit {
   }
 
   #fail(what: string, id: string): never {
-    const { entries, form, keepRoots, keepChildren } = this.#world;
+    const { entries, form, keepRoots, keepChildren, keepJobs } = this.#world;
     const ids = new Set(this.#parts.map(({ id }) => id));
     const start = entries[0]?.time ?? 0;
     const story = entries.flatMap(({ id, verb, time, detail }, at) => {
@@ -337,7 +356,7 @@ export class Audit {
     });
     throw new Violation([
       `${what}: ${id} in ${shapeOf(this.#tree)}`,
-      JSON.stringify({ form, keepRoots, keepChildren }),
+      JSON.stringify({ form, keepRoots, keepChildren, keepJobs }),
       ...story,
       ...ends,
     ].join("\n  "));

@@ -11,7 +11,15 @@ type Move = "cancel" | "retry" | "retryAll" | "remove";
 const MOVES: Readonly<Record<Theme, readonly [Move, ...Move[]]>> = {
   outage: ["retry", "retry", "retry", "retryAll"],
   cancel: ["cancel", "cancel", "cancel", "retry"],
-  anything: ["cancel", "cancel", "retry", "retry", "retryAll", "remove"],
+  anything: [
+    "cancel",
+    "cancel",
+    "retry",
+    "retry",
+    "retryAll",
+    "remove",
+    "remove",
+  ],
 };
 
 export function flowOf(app: App, id: string): Flow {
@@ -28,12 +36,8 @@ export async function operate(
   const members = Array.from(walk(tree), ([part]) => part);
   function act(): Promise<unknown> {
     const move = pick(MOVES[theme]);
-    const known = members.filter(({ id, kind }) =>
-      kind === "run"
-        ? world.has(id, "starts")
-        : kind === "job" && world.has(id, move === "retry" ? "fails" : "begins")
-    );
-    const part = pick([tree, ...known]);
+    const known = members.filter((one) => isTarget(world, move, one));
+    const part = known[Math.floor(known.length * Math.random())] ?? tree;
     return sim.request(
       `${move} ${part.id}`,
       (app) => make(app, world, move, part),
@@ -61,6 +65,15 @@ export async function operate(
     await act();
     await sim.sleep(1_500 * Math.random());
   }
+}
+
+/** Returns true if a move would probably change a member. */
+function isTarget(world: World, move: Move, { id, kind }: Part): boolean {
+  if (kind !== "run" && kind !== "job") return false;
+  if (move === "retry") {
+    return world.has(id, "fails", "rejects with its own failure");
+  }
+  return world.has(id, "starts", "begins") && !world.has(id, "works");
 }
 
 async function make(

@@ -43,9 +43,10 @@ const WEEK = 7 * 86_400_000;
 
 export class World {
   readonly form: "workflow" | "define" = pick(["workflow", "define"]);
-  /** The `keepFailed` of roots, and of the other runs and the jobs, in ms. */
+  /** The `keepFailed` of roots, of the other runs, and of jobs, in ms. */
   readonly keepRoots: number = Math.random() < 0.1 ? 4_000 : WEEK;
   readonly keepChildren: number = pick([2_000, WEEK]);
+  readonly keepJobs: number = Math.random() < 0.2 ? 2_000 : WEEK;
   readonly entries: Entry[] = [];
   isDown = true;
   onEntry: (entry: Entry) => void = () => {};
