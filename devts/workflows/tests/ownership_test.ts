@@ -1,6 +1,8 @@
 /** A run owns its work. `tests/simulation/ownership/` of the project combines these rules at random. */
-import { assert, assertEquals, assertRejects } from "@std/assert";
-import type { Step, StepContext } from "../mod.ts";
+import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { jobsWith } from "../../jobs/jobs.ts";
+import { DatabaseCluster, TINY } from "../../jobs/tests/_database_cluster.ts";
+import { type Step, type StepContext, workflow } from "../mod.ts";
 import { DAY, HOUR } from "./_lab.ts";
 import { type Flow, type Queue, Shop } from "./_shop.ts";
 
@@ -20,6 +22,18 @@ async function saga(
     await step.shielded.do("undo", undo);
     throw error;
   }
+}
+
+/** Awaits some work, and compensates only for a cancel. A failure waits for a retry. */
+async function untilCancel(
+  step: Step,
+  work: Promise<unknown>,
+  undo: () => Promise<void>,
+): Promise<void> {
+  await work.catch(async (error: Error) => {
+    if (error.name === "AbortError") await step.shielded.do("undo", undo);
+    throw error;
+  });
 }
 
 /** Returns a handler that counts to 100 in 10 s, and ends silently at an abort, as many streams do. */
@@ -254,6 +268,24 @@ test("a last step that nothing awaits fails its run, and a retry repeats it", as
   assertEquals(shop.seen, ["mail ada", "mail bob"]);
 });
 
+test("a failed child that is let go finishes the branches that its failure has paused", async (shop) => {
+  const imports = shop.queue("imports", shop.effect("import", 2_000));
+  const syncs = shop.flow("syncs", async (step) => {
+    async function locked(): Promise<void> {
+      await step.call("import", imports, null);
+      await step.shielded.do("unlock", shop.effect("unlock"));
+    }
+    await Promise.race([locked(), step.do("check", shop.flaky("check"))]);
+  });
+  const orders = shop.flow(
+    "orders",
+    (step) => step.call("sync", syncs).catch(() => {}),
+  );
+  await shop.start(orders);
+  await shop.pass(3_000);
+  assertEquals(shop.seen, ["import", "unlock"]);
+});
+
 // A cancel lasts, and a failure is only a pause
 
 test("the catch of an optional step does not swallow a cancel", async (shop) => {
@@ -270,12 +302,11 @@ test("a failed run can be cancelled: it compensates, and no retry continues it",
   const orders = shop.flow(
     "orders",
     (step) =>
-      step.do("ship", shop.flaky("ship")).catch(async (error: Error) => {
-        if (error.name === "AbortError") {
-          await step.shielded.do("refund", shop.effect("refund"));
-        }
-        throw error;
-      }),
+      untilCancel(
+        step,
+        step.do("ship", shop.flaky("ship")),
+        shop.effect("refund"),
+      ),
   );
   await shop.start(orders);
   assertEquals(await shop.stateOf(orders), "failed");
@@ -286,6 +317,64 @@ test("a failed run can be cancelled: it compensates, and no retry continues it",
     [await shop.stateOf(orders), shop.seen],
     ["cancelled", ["refund"]],
   );
+});
+
+for (
+  const when of ["while a sibling holds its failure back", "just after a retry"]
+) {
+  test(`a cancel reaches a failed child ${when}`, async (shop) => {
+    const sales = shop.flow(
+      "sales",
+      (step) =>
+        untilCancel(
+          step,
+          step.do("ship", shop.flaky("ship")),
+          shop.effect("recall", 1_000),
+        ),
+    );
+    const isHeld = when.startsWith("while");
+    const orders = shop.flow("orders", (step) =>
+      untilCancel(
+        step,
+        Promise.all([
+          step.call("sell", sales),
+          step.do("print", () => shop.pause(isHeld ? 3_000 : 0)),
+        ]),
+        shop.effect("refund"),
+      ));
+    await shop.start(orders);
+    shop.isDown = false;
+    // `retry` first looks at the children, so only the request that follows it can overtake the new start.
+    const retried = isHeld ? Promise.resolve() : orders.retry("order");
+    await shop.ask(retried.then(() => orders.cancel("order")));
+    await shop.pass(5_000);
+    assertEquals(await shop.stateOf(orders), "cancelled");
+    assertEquals(shop.seen, ["recall", "refund"]);
+  });
+}
+
+Deno.test("a cancelled run repeats an interrupted step only once", async () => {
+  const cluster = new DatabaseCluster({ jobsWith, sizes: TINY }, {});
+  const { clock } = cluster;
+  const seen: string[] = [];
+  const effect = (name: string) => () => {
+    seen.push(name);
+    return new Promise<void>((done) => clock.after(2_000, done));
+  };
+  const orders = workflow(async (step) => {
+    await step.do("charge", effect("charge"));
+    await step.shielded.do("unlock", effect("unlock"));
+  });
+  const start = () =>
+    cluster.startWith(false, (scope) => scope.use("orders", orders));
+  const { feature, crash } = await start();
+  const id = await clock.settle(feature.start());
+  await clock.passUntil(() => seen.length > 0);
+  await clock.settle(feature.cancel(id));
+  crash();
+  await start();
+  await clock.pass(60_000);
+  assertEquals(seen, ["charge", "charge", "unlock"]);
 });
 
 test("Promise.allSettled does not hide a failed compensation", async (shop) => {
@@ -412,4 +501,62 @@ test("no retry runs a job once its run has gone on without it", async (shop) => 
   assertEquals(await shop.ask(charges.retry(id)), false);
   assertEquals(await shop.ask(charges.retryAll()), 0);
   assertEquals(shop.seen, []);
+});
+
+test("a retry repeats a step that has failed before the function awaited it", async (shop) => {
+  const charges = shop.queue("charges", shop.flaky("charge"));
+  const orders = shop.flow("orders", async (step) => {
+    const charge = step.call("charge", charges, null);
+    await step.sleep("pick", 100);
+    await step.do("pack", shop.effect("pack"));
+    await charge;
+  });
+  await shop.start(orders);
+  assertEquals(await shop.stateOf(orders), "failed");
+  shop.isDown = false;
+  await shop.ask(charges.retryAll());
+  assertEquals(
+    [await shop.stateOf(orders), shop.seen],
+    ["done", ["pack", "charge"]],
+  );
+});
+
+test("includeHandled retries a handled run, which then stands alone", async (shop) => {
+  const sales = shop.flow(
+    "sales",
+    (step) => step.do("ship", shop.flaky("ship")),
+  );
+  const orders = shop.flow(
+    "orders",
+    (step) => step.call("sell", sales, null, { id: "sale" }).catch(() => {}),
+  );
+  await shop.start(orders);
+  shop.isDown = false;
+  assertEquals(await shop.ask(sales.retry("sale")), false);
+  assert(await shop.ask(sales.retry("sale", { includeHandled: true })));
+  assertEquals(
+    [await shop.stateOf(sales, "sale"), shop.seen],
+    ["done", ["ship"]],
+  );
+});
+
+test("a retry that reaches a run after it has gone on is reported", async (shop) => {
+  const charges = shop.queue("charges", shop.flaky("charge"));
+  const orders = shop.flow("orders", async (step) => {
+    await Promise.allSettled([
+      step.call("charge", charges, null),
+      step.waitFor("packed"),
+    ]);
+  });
+  await shop.start(orders);
+  shop.isDown = false;
+  // The release and the plea cross.
+  const [, count] = await shop.ask(
+    Promise.all([orders.remove("order"), charges.retryAll()]),
+  );
+  assertEquals([count, shop.seen], [1, []]);
+  assertMatch(
+    shop.cluster.log.of("warn").join(),
+    /is not retried, as that run has gone on/,
+  );
 });
