@@ -9,15 +9,17 @@ import {
 
 /** Number of simulated seeds for each seed of a test. They share the run without faults. */
 const BATCH = IS_GATE ? 2 : 20;
-/** The same for PGlite, where a seed takes five times as long. */
+/** The same for PGlite, where a seed takes much longer. */
 const SQL_BATCH = 5;
+/** The variable `SERVERS` gives all seeds one size of the cluster. A seed takes three times as long on three servers. */
+const SERVERS = Number(Deno.env.get("SERVERS"));
 
 async function simulate(setting: Setting, seed: number): Promise<void> {
   const seeds = typeof setting === "string" ? BATCH : SQL_BATCH;
   await simulateCompositions(setting, {
     seed: batchStart(seed, seeds),
     seeds,
-    servers: seed % 2 === 0 ? 1 : 3,
+    servers: SERVERS || (seed % 2 === 0 ? 1 : 3),
     log() {},
   });
 }

@@ -172,7 +172,15 @@ const FAULTS: Readonly<Record<string, Fault>> = {
 for (const [name, { theme, breaks, ...fault }] of Object.entries(FAULTS)) {
   Deno.test(mutantTest(
     `the simulation finds it if ${name}`,
-    { ...fault, folder: "devts/", only: ["workflows/", "jobs/", "define/"] },
+    {
+      ...fault,
+      folder: "devts/",
+      only: [
+        "workflows/",
+        "define/",
+        ...fault.file === "queue.ts" ? ["jobs/"] : [],
+      ],
+    },
     ["define/mod.ts", "workflows/workflow.ts"],
     async (mutant) => {
       // They are copies of those modules.

@@ -77,16 +77,16 @@ export class Audit {
     for (const part of this.#parts) {
       if (isWork(part)) this.#checkWork(part);
     }
-    this.checkEnds();
     for (const part of this.#parts) {
       if (isGuard(part)) this.#checkGuard(part);
       if (part.kind === "run") this.#checkRun(part);
     }
+    this.checkEnds();
     this.#checkRetries();
     this.#count();
   }
 
-  // What no rule can give. The third exception, a handler that outlasts `runTimeout`, is in `world.ts`.
+  // What no rule can give. One more exception, a handler that outlasts `runTimeout`, is in `world.ts`.
 
   /** A race loser, or a branch that only sleeps or is not awaited yet, can overtake a `catch` of the same function. */
   #mayOvertake(guard: Guard, work: Work): boolean {
