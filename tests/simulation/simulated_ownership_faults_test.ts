@@ -196,7 +196,6 @@ for (const [name, { theme, breaks, ...fault }] of Object.entries(FAULTS)) {
         Violation,
       );
       const [title = ""] = message.split("\n");
-      console.log(title.slice(0, 70)); // DEBUG
       assertMatch(title, breaks, message);
     },
   ));
