@@ -20,6 +20,7 @@ import { MemoryFile } from "../../backup/_memory_file.ts";
 import { backupWith } from "../../backup/backup.ts";
 import { restoreWith } from "../../backup/restore.ts";
 import { type Jobs, PermanentError } from "../../jobs/mod.ts";
+import { tinyJobs } from "../../jobs/tests/_database_cluster.ts";
 import { Postgres, POSTGRES_BIN, sql } from "../../postgres/_server.ts";
 import { migrationSql } from "../../postgres/schema.ts";
 import type { Topic } from "../../topics/mod.ts";
@@ -30,6 +31,8 @@ const { backoff: _, ...TOPIC } = PATIENT;
 /** Options with which failed work awaits its retry for ever. */
 const NO_RETRY = { backoff: 3_600_000, attempts: 5 };
 const CONFLICT = "do 'begin raise serialization_failure; end'";
+const SHOWN =
+  "a job whose handler does not finish after that is shown as failed";
 const UNFINISHED = "after its once() had committed";
 
 /** A change of the schema, or of a module that one of the {@linkcode Parts} uses. */
@@ -480,7 +483,7 @@ const RULES: Readonly<Record<string, Rule>> = {
       ],
     },
 
-  "a job whose handler does not finish after that is shown as failed": {
+  [SHOWN]: {
     async check(shop) {
       const notes = new Notes(shop.node);
       const queue = shop.node.use(
@@ -502,15 +505,18 @@ const RULES: Readonly<Record<string, Rule>> = {
         notes.add(job, job.id);
       });
       const fates = ["cancelled", "long", "removed", "replaced", "uncommitted"];
-      for (const id of fates) await queue.add(id, { id });
+      // They make a queue with tiny sizes long.
+      const later = { data: "later", delay: 1e9 };
+      await queue.addMany(Array.from({ length: 200 }, () => later));
+      for (const id of fates) await queue.add(id, { id, key: id });
       await eventually(async () =>
         count === fates.length && (await queue.counts()).running === 1
       );
       await queue.cancel("cancelled");
       await queue.cancel("long");
-      await queue.remove("removed");
-      await queue.remove("uncommitted");
       await queue.add("next", { id: "replaced", replace: true, delay: 1e9 });
+      assertEquals(await queue.removeAll("delayed"), 203);
+      await queue.addMany(Array.from({ length: 200 }, () => later));
       await resolved(shop);
       const ids = await failedJobs(queue);
       assertEquals(
@@ -664,9 +670,7 @@ const RULES: Readonly<Record<string, Rule>> = {
         });
         await sales.consumer("sell").caughtUp();
         for (const note of [`in-${next}`, `out-${next}`]) {
-          await eventually(async () =>
-            (await notes.journal.notes()).includes(note)
-          );
+          await until(async () => (await notes.journal.notes()).includes(note));
         }
         assertEquals(await shop.sold(), items.toSorted().join(" "));
         await notes.are(items.map((one) => `in-${one} out-${one}`).join(" "));
@@ -871,6 +875,11 @@ Deno.test({
     await using server = await Postgres.start();
     for (const [name, rule] of Object.entries(RULES)) {
       await test.step(name, () => check(server, rule));
+      if (name === SHOWN) {
+        const parts = { ...REAL, jobs: tinyJobs };
+        await test.step("also in a long queue", () =>
+          check(server, rule, parts));
+      }
       for (const fault of rule.faults ?? []) {
         await test.step(stepOf(server, rule, fault));
       }
