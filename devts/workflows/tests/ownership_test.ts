@@ -353,6 +353,25 @@ for (
   });
 }
 
+test("a cancel rejects a failed step whose failure a sibling holds back", async (shop) => {
+  const orders = shop.flow("orders", (step) =>
+    untilCancel(
+      step,
+      Promise.all([
+        step.do("ship", shop.flaky("ship")),
+        step.do("charge", shop.effect("charge", 3_000)),
+      ]),
+      shop.effect("refund"),
+    ));
+  await shop.start(orders);
+  await shop.ask(orders.cancel("order"));
+  await shop.pass(5_000);
+  assertEquals(
+    [await shop.stateOf(orders), shop.seen],
+    ["cancelled", ["charge", "refund"]],
+  );
+});
+
 Deno.test("a cancelled run repeats an interrupted step only once", async () => {
   const cluster = new DatabaseCluster({ jobsWith, sizes: TINY }, {});
   const { clock } = cluster;
