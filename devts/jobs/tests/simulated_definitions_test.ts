@@ -216,7 +216,8 @@ testRule("a declared schedule keeps its next time", deployAtRandom, {
 
 testRule("a declared schedule runs without any call", async (create) => {
   const scene = new Scene(create);
-  const server = await scene.deploy("a");
+  const schedules = { a: { cron: EACH_MINUTE, group: "a" } };
+  const server = await scene.start({ schedules }, false, false);
   await scene.clock.pass(5 * MINUTE);
   await scene.assertEachMinute(server, "a");
 }, { file: "queue.ts", code: "own.declared?.size", fault: "false" });
