@@ -15,6 +15,7 @@ interface Fault {
   readonly fault: string;
   /** The trees that show it soonest. */
   readonly theme: Theme;
+  readonly setting?: "restores";
   /** The invariants that it breaks. */
   readonly breaks: RegExp;
 }
@@ -167,9 +168,22 @@ const FAULTS: Readonly<Record<string, Fault>> = {
     theme: "anything",
     breaks: OVERTAKES,
   },
+
+  // A restore can lose a request or an answer.
+  "a run never asks its children": {
+    file: "family.ts",
+    code: 'if (!isHeld) sendRequest(this.#run, key, child, "ask");',
+    fault: "",
+    theme: "anything",
+    setting: "restores",
+    breaks: /hangs/,
+  },
 };
 
-for (const [name, { theme, breaks, ...fault }] of Object.entries(FAULTS)) {
+for (
+  const [name, { theme, breaks, setting = "disks", ...fault }] of Object
+    .entries(FAULTS)
+) {
   Deno.test(mutantTest(
     `the simulation finds it if ${name}`,
     {
@@ -186,7 +200,7 @@ for (const [name, { theme, breaks, ...fault }] of Object.entries(FAULTS)) {
       // They are copies of those modules.
       const modules = mutant as unknown as Modules;
       const search = {
-        setting: "disks",
+        setting,
         servers: 1,
         seed: 1,
         seeds: SEEDS,
