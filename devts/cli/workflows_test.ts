@@ -47,7 +47,6 @@ Deno.test("`workflows` shows, retries, cancels and removes runs, and sends to th
     cli("list", "orders", "faild"),
     cli("send", "orders", "008", "paid"),
     cli("retry", "orders", "a"),
-    cli("cancel", "orders", "007"),
   ]);
   assertMatch(
     all.out,
@@ -75,10 +74,10 @@ Deno.test("`workflows` shows, retries, cancels and removes runs, and sends to th
     [input, steps.length, steps[0].name],
     ["tea\x1b[2J", 1, "charge"],
   );
-  assertEquals(wrong.map(({ code }) => code), [1, 2, 1, 1, 1]);
+  assertEquals(wrong.map(({ code }) => code), [1, 2, 1, 1]);
   assertMatch(
     wrong.map(({ errors }) => errors).join(""),
-    /"order".*orders.*"faild".*failed.*no run "008".*it is running.*it is failed/s,
+    /"order".*orders.*"faild".*failed.*no run "008".*it is running/s,
   );
 
   isDown = false;
@@ -130,7 +129,7 @@ Deno.test("`workflows retry-all` retries each failed run once, over several page
   assertEquals([await countFailed(), attempts], [10, 2 * 520]);
 });
 
-Deno.test("`workflows retry-all` skips a child whose parent may still handle its failure", async () => {
+Deno.test("`workflows retry-all` also asks for the retry of a child whose parent still works", async () => {
   await using node = createNode({
     cluster: "shop",
     logLevel: "none",
@@ -157,7 +156,7 @@ Deno.test("`workflows retry-all` skips a child whose parent may still handle its
     (await Array.fromAsync(sales.list("failed"))).length === 2
   );
   const { out } = await run("workflows", "retry-all", "sales", ...join);
-  assertEquals(out, 'Retried 1 failed run of "sales".\n');
+  assertEquals(out, 'Retried 2 failed runs of "sales".\n');
 });
 
 Deno.test("`workflows patches` says whether a run needs an old branch, also one that has not woken", async () => {

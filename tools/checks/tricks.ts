@@ -70,10 +70,10 @@ const OWN = "The object belongs to devts.";
 export const ALLOWED: readonly Allowed[] = [
   // Documented features stand on these. Where a reason names an alternative, applications should prefer that.
   [
-    "devts/workflows/execution/races.ts",
+    "node/common/promise_methods.ts",
     "patch",
-    1,
-    "A wait that loses a `Promise.race` must not swallow a message. Alternative: `step.waitFor(names, { timeout })`.",
+    3,
+    "A run must await the branches of `Promise.all`, and the loser of a `Promise.race` must not swallow a message.",
   ],
   [
     "node/common/rejections.ts",

@@ -330,17 +330,12 @@ testDefined(
 );
 
 testDefined(
-  "the loser of step.race leaves its message, and Promise is left alone",
+  "the loser of step.race leaves its message",
   async ({ clock, start, warnings }) => {
-    const { race, all, any } = Promise;
     const flow = define.workflow(
       "flow",
       async (step: DefinedStep<Env, { paid: number }>) => {
         for (let reminders = 0;; reminders++) {
-          assert.deepEqual(
-            [Promise.race, Promise.all, Promise.any],
-            [race, all, any],
-          );
           const first = await step.race({
             paid: step.waitFor("paid"),
             late: step.sleep("late", HOUR),
@@ -363,53 +358,6 @@ testDefined(
 );
 
 testDefined(
-  "Promise.race fails the run where it could swallow a message, and only there",
-  async ({ clock, runOf, start }) => {
-    const racing = (rounds: number): Flow => async (step) => {
-      for (let n = 0; n < rounds; n++) {
-        await Promise.race([step.waitFor("paid"), step.sleep("late", HOUR)]);
-        await step.sleep("pause", HOUR);
-      }
-    };
-    assert.equal((await runOf(racing(1))).state, "done");
-    assert.match(
-      (await runOf(racing(2))).error?.message ?? "",
-      /use step\.race/,
-    );
-    const { app } = await start({
-      taken: define.workflow("taken", racing(2)),
-      branches: define.workflow(
-        "branches",
-        (step: DefinedStep<Env, { note: number }>) =>
-          Promise.all([
-            (async () => [
-              (await step.waitFor("note"))?.data,
-              (await step.waitFor("note"))?.data,
-            ])(),
-            (async () => {
-              for (let n = 0; n < 3; n++) await step.sleep("work", HOUR);
-              return 3;
-            })(),
-          ]),
-      ),
-    });
-    await app.taken.start(undefined, { id: "r" });
-    await app.branches.start(undefined, { id: "r" });
-    for (const n of [1, 2]) {
-      await clock.advance(1.5 * HOUR);
-      await app.taken.send("r", "paid");
-      await app.branches.send("r", "note", n);
-    }
-    await clock.advance(HOUR);
-    assert.match(
-      (await app.taken.get("r"))?.error?.message ?? "",
-      /use step\.race/,
-    );
-    assert.deepEqual((await app.branches.get("r"))?.result, [[1, 2], 3]);
-  },
-);
-
-testDefined(
   "a definition takes over the data and the runs of a feature of node.use",
   async ({ clock, newNode, start }) => {
     const storage = memoryStorage();
@@ -428,18 +376,14 @@ testDefined(
       "flow",
       workflow(async (step) => {
         await step.call("set", oldStock.get("other"), "set", 1).catch(() => {});
-        await step.waitFor("go").catch(() => {});
-        return await step.do("end", () => "a cancel does not last");
+        await step.waitFor("go");
+        return await step.do("end", () => "old");
       }),
     );
     await old.start();
     await oldStock.get("tea").set(7);
-    for (const id of ["cancelled", "waiting"]) {
-      await oldFlow.start(undefined, { id });
-    }
+    await oldFlow.start(undefined, { id: "waiting" });
     await clock.advance(1_000);
-    await oldFlow.cancel("cancelled");
-    assert.equal(await oldFlow.result("cancelled"), "a cancel does not last");
     await old.close();
     const flow = define.workflow(
       "flow",

@@ -7,10 +7,9 @@
  */
 import process from "node:process";
 import timers, { setImmediate } from "node:timers";
-import { isGuardedRejection } from "@devts/node/internal";
+import { isGuardedRejection, restoreMethods } from "@devts/node/internal";
 import type { Clock } from "@devts/routing";
 import type { VirtualClock } from "@devts/routing/testing";
-import { restoreMethods } from "../../workflows/execution/promise_methods.ts";
 
 /** Number of events in a batch. */
 const BATCH = 256;

@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
+import { restoreMethods } from "@devts/node/internal";
 import { Failures } from "./failures.ts";
 import type { Interest } from "./interest.ts";
-import { restoreMethods } from "./promise_methods.ts";
 import { Races } from "./races.ts";
 import { Swallowed } from "./swallowed.ts";
 

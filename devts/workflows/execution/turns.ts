@@ -8,9 +8,9 @@ import {
   endTurns,
   guardTurn,
   outsideRequest,
+  restoreMethods,
   TEST_TIME,
 } from "@devts/node/internal";
-import { restoreMethods } from "./promise_methods.ts";
 
 /** Maximum number of turns in a batch. Then other work of the process gets its chance. */
 const MAX_TURNS = 100;

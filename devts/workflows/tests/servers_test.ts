@@ -525,7 +525,7 @@ Deno.test("a wait takes a message that was stored while the clock was ahead", as
     seen.push(await step.waitFor("m", { timeout: 5_000 }));
   });
   site.skew = 20_000;
-  await passFor(site.clock, flow.send("0", "m", 1));
+  await passFor(site.clock, flow.send("0", "m", 1, { early: true }));
   site.skew = 0;
   await site.start(flow, 1);
   await passFor(site.clock, flow.result("0"));
@@ -542,9 +542,7 @@ Deno.test("cancel repeats and aborts a step that a crash has interrupted, so tha
       signal.throwIfAborted();
       await site.wait(3_000);
       seen.push(signal.reason.message);
-    });
-    await step.waitFor("shipped")
-      .finally(() => step.do("refund", () => seen.push("refund")));
+    }).finally(() => step.shielded.do("refund", () => seen.push("refund")));
   };
   const old = await site.serve("a", run);
   await site.start(old.flow, 1);

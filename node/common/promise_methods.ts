@@ -2,7 +2,7 @@
 
 const NAMES = ["race", "any", "all", "allSettled"] as const;
 
-export type MethodName = typeof NAMES[number];
+type MethodName = typeof NAMES[number];
 type Method = (this: unknown, values: Iterable<unknown>) => unknown;
 
 /** Implements a method for the function whose turn runs. `original` calls the one that it replaces. */
@@ -11,10 +11,6 @@ export type Combine = (
   values: Iterable<unknown>,
   original: (values: Iterable<unknown>) => unknown,
 ) => unknown;
-
-/** The reason why no run can execute in a process. */
-export const FROZEN =
-  "the methods of Promise are frozen, so a run could not await its branches or notice the losers of a race: use workflows in a process that does not freeze them";
 
 let current: Combine | null = null;
 /** The functions that put the replaced methods back. */
