@@ -108,7 +108,7 @@ const COMMANDS: Readonly<Record<string, (...args: string[]) => unknown>> = {
     return waiting + running + open.length === 0 && consumers[0]?.lag === 0;
   },
   async items() {
-    const dataOf = ({ data }: { readonly data: string }): string => data;
+    const dataOf = ({ data }: { readonly data: unknown }): unknown => data;
     return {
       mails: await Array.fromAsync(mails.list("waiting"), dataOf),
       news: await Array.fromAsync(news.read({ follow: false }), dataOf),

@@ -240,7 +240,7 @@ const RULES: Readonly<Record<string, Rule>> = {
       for (
         const list of [mails.list("waiting"), news.read({ follow: false })]
       ) {
-        const data = await Array.fromAsync<{ data: string }, string>(
+        const data = await Array.fromAsync<{ data: unknown }, unknown>(
           list,
           (one) => one.data,
         );
