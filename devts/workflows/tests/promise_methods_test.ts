@@ -9,7 +9,9 @@ const FUNCTIONS: Readonly<Record<string, (step: Step) => unknown>> = {
     throw new Error("no");
   },
   "passes no array": () => Promise.all(null as never),
-  "leaves a rejection": (step) => (Promise.reject(new Error("no")), step.sleep("a", 1)),
+  "leaves a rejection": (
+    step,
+  ) => (Promise.reject(new Error("no")), step.sleep("a", 1)),
   "awaits no step": () => new Promise(() => {}),
 };
 
@@ -28,8 +30,12 @@ for (const [what, run] of Object.entries(FUNCTIONS)) {
 Deno.test("inside a step, Promise.all rejects at once", async () => {
   await using lab = new Lab();
   const flow = await lab.deploy((step) =>
-    step.do("inside", () =>
-      Promise.all([new Promise(() => {}), Promise.reject(new Error("no"))]).catch(String))
+    step.do(
+      "inside",
+      () =>
+        Promise.all([new Promise(() => {}), Promise.reject(new Error("no"))])
+          .catch(String),
+    )
   );
   assertEquals(await flow.result(await flow.start()), "Error: no");
 });
