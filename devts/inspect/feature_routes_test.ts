@@ -402,10 +402,9 @@ Deno.test("the routes of features", async (test) => {
     await act("jobs remove", "mails", "large");
     await act("jobs retry-all", "mails");
     // The job of a failed run waits again once that run has continued.
-    let stats = await wait(mails.stats());
-    while (stats.failed > 1) stats = await wait(mails.stats());
+    await pass(world.clock, 5_000);
     // One job is left, whose failure a run has handled.
-    const { ready, failed } = stats;
+    const { ready, failed } = await wait(mails.stats());
     assertEquals([ready, failed], [31, 1]);
     await act("jobs resume", "mails");
     assertEquals((await wait(mails.stats())).paused, false);

@@ -152,8 +152,9 @@ async function afterCancel(
 async function keepSlot(create: typeof jobsWith): Promise<void> {
   const scene = await afterCancel(create, { key: "k", runTimeout: 200_000 });
   await scene.add("a", { key: "k" });
-  assertEquals(await scene.startsIn(4_000), "");
-  assertEquals(await scene.startsIn(90_000), "a");
+  assertEquals(await scene.startsIn(20_000), "");
+  await scene.clock.settle(scene.queue.remove("x"));
+  assertEquals(await scene.startsIn(74_000), "a");
   assertMatch(scene.log.of("warn").join(), /"x" was cancelled .* of "h"/);
   await scene.failOver();
   assertEquals(await scene.startsIn(60_000), "");
@@ -161,7 +162,7 @@ async function keepSlot(create: typeof jobsWith): Promise<void> {
 }
 
 testRule(
-  "a cancelled attempt keeps the slot of its group until its handler ends, and its key for a while",
+  "a cancelled attempt keeps the slot of its group until its handler ends, and its key until it is removed",
   keepSlot,
   {
     file: "aborted_attempts.ts",
