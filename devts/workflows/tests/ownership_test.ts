@@ -2,7 +2,10 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { jobsWith } from "../../jobs/jobs.ts";
 import { DatabaseCluster, TINY } from "../../jobs/tests/_database_cluster.ts";
+import { CHILD } from "../../work/children.ts";
 import { type Step, type StepContext, workflow } from "../mod.ts";
+import { LIMITS } from "../options.ts";
+import { Runner } from "../run/runner.ts";
 import { DAY, HOUR } from "./_lab.ts";
 import { type Flow, type Queue, Shop } from "./_shop.ts";
 
@@ -394,6 +397,25 @@ Deno.test("a cancelled run repeats an interrupted step only once", async () => {
   await start();
   await clock.pass(60_000);
   assertEquals(seen, ["charge", "charge", "unlock"]);
+});
+
+test("a run repeats a cancel that a restore has lost", async (shop) => {
+  const sales = shop.flow(
+    "sales",
+    (step) => untilCancel(step, step.waitFor("paid"), shop.effect("recall")),
+  );
+  const orders = shop.flow("orders", (step) => step.call("sell", sales));
+  await shop.start(orders);
+  const take = Runner.prototype[CHILD];
+  Runner.prototype[CHILD] = () => {};
+  await shop.ask(orders.cancel("order"))
+    .finally(() => Runner.prototype[CHILD] = take);
+  assertEquals(await shop.stateOf(orders), "running");
+  await shop.pass(LIMITS.firstAsk);
+  assertEquals(
+    [await shop.stateOf(orders), shop.seen],
+    ["cancelled", ["recall"]],
+  );
 });
 
 test("Promise.allSettled does not hide a failed compensation", async (shop) => {
