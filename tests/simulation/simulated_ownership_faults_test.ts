@@ -53,7 +53,7 @@ const FAULTS: Readonly<Record<string, Fault>> = {
   },
   "a run that is over keeps its children": {
     file: "family.ts",
-    code: 'sendRequest(this.#run, key, child, "release");',
+    code: 'this.#send(key, row.child, "release");',
     fault: "",
     theme: "anything",
     breaks: /outlives its root/,
@@ -172,7 +172,7 @@ const FAULTS: Readonly<Record<string, Fault>> = {
   // A restore can lose a request or an answer.
   "a run never asks its children": {
     file: "family.ts",
-    code: 'if (!isHeld) sendRequest(this.#run, key, child, "ask");',
+    code: 'if (!isHeld) sendRequest(this.#run, key, child, op);',
     fault: "",
     theme: "anything",
     setting: "restores",
