@@ -166,8 +166,8 @@ testRule(
   keepSlot,
   {
     file: "aborted_attempts.ts",
-    code: '[worker, "", group];',
-    fault: '[worker, ""];',
+    code: '[worker, "", group, true];',
+    fault: '[worker, "", "", true];',
   },
 );
 testRule("the worker reports that handler", keepSlot, {
@@ -179,6 +179,7 @@ testRule(
   "that slot is free soon after its worker has crashed",
   async (create) => {
     const scene = await afterCancel(create);
+    await scene.clock.settle(scene.queue.remove("x"));
     assertEquals(await scene.startsIn(10_000), "");
     scene.crashClients();
     await scene.work();
