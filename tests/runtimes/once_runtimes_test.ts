@@ -94,12 +94,14 @@ function test(
           ...libraries,
         );
         assert(output.includes("all promises hold"), output);
+        // Bun prints an unhandled rejection this way, and a test program outlives it.
+        assert(!/^error: /m.test(output), output);
       }
     },
   });
 }
 
-test("Bun.SQL, also through PgBouncer", bun, ["Bun.SQL"]);
+test("Bun.SQL, also through PgBouncer", bun, ["Bun.SQL", "Drizzle on Bun.SQL"]);
 test("the libraries in Node.js", node, [
   "pg",
   "postgres.js",

@@ -1,7 +1,13 @@
 // deno-lint-ignore-file no-console -- prints its progress
 /** Runs the promises in Node.js or Bun. Its arguments are the URLs of the database and of a pooler or "", and libraries. */
 import process from "node:process";
-import { type Connect, connectedSql, LIBRARIES } from "./_libraries.ts";
+import { sql as raw } from "drizzle-orm";
+import {
+  type Connect,
+  connected,
+  connectedSql,
+  LIBRARIES,
+} from "./_libraries.ts";
 import { check, scenariosOf } from "./_promises.ts";
 import { Trial } from "./_trial.ts";
 
@@ -11,6 +17,21 @@ const all: Record<string, Connect> = {
   "Bun.SQL"({ connectionString, max }) {
     const { SQL } = Reflect.get(globalThis, "Bun");
     return connectedSql(new SQL(connectionString, { max, prepare: !pooler }));
+  },
+  async "Drizzle on Bun.SQL"({ connectionString: url, max }) {
+    // Only Bun can load this module, whose types are like those for postgres.js.
+    const path = "drizzle-orm/bun-sql";
+    const { drizzle }: typeof import("drizzle-orm/postgres-js") = await import(
+      path
+    );
+    const { SQL } = Reflect.get(globalThis, "Bun");
+    const client = new SQL(url, { max, prepare: !pooler });
+    return connected(
+      drizzle({ client }),
+      (tx, text) => tx.execute(raw.raw(text)),
+      () => client.end({ timeout: 0.1 }),
+      (tx, work) => tx.transaction(work),
+    );
   },
 };
 for (const name of names) {
