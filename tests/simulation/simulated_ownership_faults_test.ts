@@ -172,7 +172,7 @@ const FAULTS: Readonly<Record<string, Fault>> = {
   // A restore can lose a request or an answer.
   "a run never asks its children": {
     file: "family.ts",
-    code: 'if (!isHeld) sendRequest(this.#run, key, child, op);',
+    code: "if (!isHeld) sendRequest(this.#run, key, child, op);",
     fault: "",
     theme: "anything",
     setting: "restores",
