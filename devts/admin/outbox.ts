@@ -34,12 +34,21 @@ export async function tryOutbox(
   return await within(scope.clock, timeout, readOutbox(scope, timeout)) ?? [];
 }
 
-/** Returns the backlogs of one kind of feature by name. */
+/** Returns the backlogs of one kind of feature by name. What `once` has published only adds its problem, as it is no work for that feature. */
 export function ofKind(
   outbox: readonly OutboxView[],
   kind: Backlog["kind"],
 ): ReadonlyMap<string, OutboxView> {
-  return new Map(
-    outbox.filter((one) => one.kind === kind).map((one) => [one.name, one]),
-  );
+  const own = outbox.filter((one) => one.kind === kind);
+  const all = new Map<string, OutboxView>();
+  for (const one of own) if (!one.publisher) all.set(one.name, one);
+  for (const { publisher: name, problem } of own) {
+    if (!name || !problem) continue;
+    const other = all.get(name);
+    all.set(name, {
+      ...other ?? { kind, name, waiting: 0, oldestWait: 0, refused: 0 },
+      problem: other?.problem ? `${other.problem}; ${problem}` : problem,
+    });
+  }
+  return all;
 }

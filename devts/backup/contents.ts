@@ -36,10 +36,7 @@ export async function contentsOf(
   const features =
     await (agreed.length > 0 ? client.featuresIfAny() : client.features());
   const running = [...features, ...agreed].map(({ name }) => name);
-  // What `once` has published belongs to the feature of its handler.
-  const names = (await client.stored()).map((name) =>
-    running.includes(name) ? name : name.replace(/\/once\/jobs$/, "/jobs")
-  );
+  const names = await client.stored();
   // The outbox names its rows as those of queues, also if they wait for a topic or a workflow.
   const others = running.map((name) =>
     name.replace(/\/(?:topic|workflow)$/, "/jobs")

@@ -1,7 +1,7 @@
 /** Reads what a client has sent, and refuses it with the cause if it is malformed. */
-import { isDeepStrictEqual } from "node:util";
 import type { StandardSchema } from "@devts/node";
 import { EXACT_KEY } from "../client/names.ts";
+import { isSameData } from "../work/same_data.ts";
 import { Refusal } from "./errors.ts";
 
 /** Maximum length of the key of an object, and of an idempotency key, in characters. */
@@ -123,7 +123,7 @@ export async function inputFor(
   const standard = schema["~standard"];
   try {
     const again = await standard.validate(output);
-    if (!again.issues && isDeepStrictEqual(again.value, output)) return output;
+    if (!again.issues && isSameData(again.value, output)) return output;
   } catch {
     // Its code expects an input, and got an output.
   }

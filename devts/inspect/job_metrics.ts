@@ -93,7 +93,10 @@ export async function outboxMetrics(
   const empty = [...names].filter((name) =>
     !found.some((one) => one.cluster === cluster && one.name === name)
   ).map((name) => ({ cluster, name, waiting: 0, refused: 0, oldestWait: 0 }));
-  const all = [...found, ...empty];
+  const all = [...found.filter((one) => !one.publisher), ...empty];
+  const published = found.flatMap(({ publisher, ...one }) =>
+    publisher ? [{ ...one, name: publisher }] : []
+  );
   const labelsOf = (backlog: Pick<Backlog, "cluster" | "name">): Sample[0] => ({
     queue: backlog.name,
     ...backlog.cluster !== cluster && { "unknown_cluster": backlog.cluster },
@@ -109,8 +112,21 @@ export async function outboxMetrics(
     ),
   ) + gauge(
     "outbox_oldest_wait_seconds",
-    "Time for which the oldest job has waited in the outbox.",
-    all.map((one) => [labelsOf(one), one.oldestWait / 1_000]),
+    "Time for which the oldest row has waited in the outbox.",
+    Array.from(
+      Map.groupBy(
+        [...published, ...all],
+        (one) => `${one.cluster}\0${one.name}`,
+      ).values(),
+      ([one, other]): Sample => [
+        one ? labelsOf(one) : {},
+        Math.max(one?.oldestWait ?? 0, other?.oldestWait ?? 0) / 1_000,
+      ],
+    ),
+  ) + gauge(
+    "outbox_once_rows",
+    "Commits of once() whose items the queue, topic or workflow of their handler has not taken.",
+    published.map((one) => [labelsOf(one), one.waiting]),
   );
 }
 

@@ -44,6 +44,7 @@ const BACKLOGS = array(
     number,
     integer,
     oneOf("queue", "topic", "workflow"),
+    string,
   ),
 );
 /** Time for which an owner answers without the database, in ms. */
@@ -214,13 +215,16 @@ export class PostgresOutbox implements Outbox {
 
   async backlogs(): Promise<Backlog[]> {
     const all = await this.#call("list_backlogs", {}, BACKLOGS);
-    return all.map(([cluster, name, waiting, oldestWait, refused, kind]) => ({
+    return all.map((
+      [cluster, name, waiting, oldestWait, refused, kind, own],
+    ) => ({
       kind,
       cluster,
       name,
       waiting,
       oldestWait,
       refused,
+      ...own !== name && { publisher: own },
     }));
   }
 

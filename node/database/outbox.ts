@@ -54,8 +54,10 @@ export interface Backlog {
   readonly kind: "queue" | "topic" | "workflow";
   /** Name of the cluster: that of this node, or one that no server has ever used. */
   readonly cluster: string;
-  /** Name of the feature. */
+  /** Name of the rows: that of their feature, unless they have a `publisher`. */
   readonly name: string;
+  /** If the rows hold what `once` has published, the name of the feature of its handlers. */
+  readonly publisher?: string | undefined;
   /** Number of rows that wait. */
   readonly waiting: number;
   /** Time for which the oldest of these has waited, in ms. */

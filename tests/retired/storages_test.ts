@@ -255,6 +255,11 @@ Deno.test("PostgreSQL", async (t) => {
         `select ${schema}.add_job('test', 'mails', '1'::jsonb)`,
       );
       assertEquals(await detach("a"), ["outbox", "1"]);
+      // What its handlers have published inside `once`.
+      await database.sql(
+        `insert into ${schema}.outbox (cluster, queue, id, data, bytes, options) values ('test', 'mails/once', 'a', 'true', '', '{}')`,
+      );
+      assertEquals(await detach("a"), ["outbox", "2"]);
       await database.sql(`update ${schema}.outbox set error = 'refused'`);
       assertEquals(await detach("a"), null);
       assertEquals(await database.sql(`select n from ${schema}.outbox`), []);

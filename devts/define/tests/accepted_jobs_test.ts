@@ -7,7 +7,13 @@ import { z } from "zod";
 import type { Node, StandardSchema } from "@devts/node";
 import { memoryStorage } from "@devts/node/storage";
 import { JobError } from "../../jobs/mod.ts";
-import { define, type FailedJob, mount, PermanentError } from "../mod.ts";
+import {
+  define,
+  type FailedJob,
+  mount,
+  PermanentError,
+  RetryLater,
+} from "../mod.ts";
 import { testDefined, unchecked, type World } from "./_world.ts";
 
 const MINUTE = 60_000;
@@ -215,5 +221,30 @@ testDefined(
     await (await deploy(queueOf(0))).bills.schedule("own", "@yearly");
     const { bills } = await deploy(queueOf(1_000));
     assertEquals((await bills.schedules()).length, 1_001);
+  },
+);
+
+testDefined(
+  "a retried run waits for room for its cancelled job, as for a new one",
+  async ({ start, clock, warnings }) => {
+    let isDown = true;
+    const mails = define.jobs("mails", () => {
+      if (isDown) throw new RetryLater(60 * MINUTE);
+    }, { maxJobs: 1 });
+    const flow = define.workflow("flow", (step) => step.call("mail", mails));
+    const { app } = await start({ flow, mails });
+    const id = await app.flow.start();
+    await clock.advance(1_000);
+    for await (const job of app.mails.list("delayed")) {
+      await app.mails.cancel(job.id);
+    }
+    await assertRejects(() => app.flow.result(id));
+    isDown = false;
+    await app.mails.add(undefined, { delay: MINUTE });
+    await app.flow.retry(id);
+    await clock.advance(5 * MINUTE);
+    assertEquals((await app.flow.get(id))?.state, "done");
+    // A refused item would hold back the cancels that follow it.
+    assertEquals(warnings.filter((line) => line.includes("its outbox")), []);
   },
 );

@@ -1,7 +1,13 @@
 /** The handler of a consumer gets what its own schema has passed, whichever deploy has published the message. */
 import { assertEquals } from "@std/assert";
 import { z } from "zod";
+import pg from "pg";
+import { createNode } from "@devts/devts";
+import { postgres } from "@devts/devts/storage/postgres";
+import { MAX_TRACE, TRACER, type Tracer } from "@devts/node/internal";
 import { memoryStorage } from "@devts/node/storage";
+import { memory } from "@devts/transport/memory";
+import { Postgres, POSTGRES_BIN } from "../../postgres/_server.ts";
 import { define, mount } from "../mod.ts";
 import { testDefined, type World } from "./_world.ts";
 
@@ -66,9 +72,42 @@ testDefined("a consumer converts no message twice", async (world) => {
     ),
     [[{ price: 200, seats: 1 }], [0]],
   );
+  // Without a schema, a publisher has converted nothing.
+  assertEquals(await consume(world, [2], {}, { schema: price }), [[200], [0]]);
   const dated = { schema: z.string().transform((text) => new Date(text)) };
   assertEquals(
     await consume(world, ["2030-01-01"], dated, dated),
     [[new Date("2030-01-01")], [0]],
   );
 });
+
+Deno.test(
+  "a transaction takes a message whose trace leaves no room for the mark",
+  { ignore: !POSTGRES_BIN },
+  async () => {
+    const tracer: Tracer = {
+      start: (_, __, work) => work(),
+      resume: (_, __, work) => work(),
+      inject: () => "a".repeat(MAX_TRACE),
+    };
+    const handle = (_: unknown, next: () => unknown): unknown => next();
+    const middleware = [{ [TRACER]: tracer, handle }];
+    await using server = await Postgres.start();
+    await using node = createNode({
+      cluster: "shop",
+      transport: memory(),
+      storage: postgres(server.url),
+      middleware,
+      logLevel: "none",
+    });
+    const { sales } = mount(node, { sales: define.topic<string>("sales") });
+    await node.start();
+    const transaction = new pg.Client(server.url);
+    await transaction.connect();
+    await sales.publish("a", { transaction }).finally(() => transaction.end());
+    for await (const { data } of sales.read({ from: "start" })) {
+      assertEquals(data, "a");
+      break;
+    }
+  },
+);

@@ -6,6 +6,51 @@ function lockOf(feature: string): string {
   return `hashtextextended('devts delete ' || current_schema || ' ' || ${feature}, 0)`;
 }
 
+/** Returns the function that begins a deletion. `queue` is the condition for the names of its rows in the outbox. */
+export function detachFunction(create: string, queue: string): string {
+  return `${create} function detach_feature(a jsonb) returns json language plpgsql as $$
+declare
+  _feature text = a->>'feature'; _prefix text = a->>'prefix'; _name text = substr(_feature, length(_prefix) + 1);
+  _names text[] = array(select jsonb_array_elements_text(a->'names')); _cluster text = a->>'cluster';
+  _queue text = regexp_replace(_name, '/[^/]*$', ''); _head uuid = key_id(_feature, 'head');
+  _number int; _server text; _waiting bigint; _sources bytea[] = '{}'; _source bytea = ''; _of int;
+begin
+  set local lock_timeout = '4s';
+  perform pg_advisory_xact_lock(${lockOf("_feature")});
+  perform from fences where feature = _feature order by part for update;
+  if feature_version(a) <> a->>'version' then return '["used", ""]'; end if;
+  select id into _server from members where cluster = _cluster and seen > now() - interval '1 minute' and not a->'cleared' ? id;
+  if found then return json_build_array('server', _server); end if;
+  _number = sole_number(_feature);
+  if _number is not null then
+    select count(*) into _waiting from outbox where cluster = _cluster and queue ${queue} and error is null;
+    if _waiting > 0 then return json_build_array('outbox', _waiting::text); end if;
+    delete from outbox where cluster = _cluster and queue ${queue} and error is not null;
+    loop
+      select substring(uuid_send(id) for 6), feature into _source, _of from effects where substring(uuid_send(id) for 6) > _source order by 1 limit 1;
+      exit when not found;
+      if _of = _number then _sources = _sources || _source; end if;
+    end loop;
+  end if;
+  -- A round that stays would fence a later consumer of the same name.
+  delete from effect_rounds where source = any (_sources || array(
+    select substr(receipt_hash(_feature, consumer), 5, 6) from (
+      select substr(slot, 11) from rows where id = _head and slot > 'dconsumer/' and slot < 'dconsumer0'
+      union
+      select jsonb_path_query(decoded(value), '$[*]') #>> '{}' from rows where id = _head and slot = 'dremoved') known (consumer)));
+  with deleted as (delete from fences where feature = _feature returning holder || ' ' || epoch as term, epoch)
+  insert into deletions values (_feature, 0, array(select distinct term from deleted), _sources, (select coalesce(max(epoch), 0) from deleted))
+    on conflict (feature) do update set part = 0, terms = excluded.terms, sources = _sources, epoch = greatest(deletions.epoch, excluded.epoch);
+  delete from registers where feature = any (_names);
+  delete from register_floors where feature = any (_names);
+  -- The feature may have kept its table of owners in a coordination of the application.
+  update registers set value = null, version = nextval('versions')
+    where feature = any (array(select feature from register_floors where starts_with(feature, _prefix)))
+      and key > 'v/objects/' and key < 'v/objects0' and regexp_replace(key, '^v/objects/(/[^/]+/)?', '') = _name;
+  return change_mark('null');
+end $$;`;
+}
+
 /** Runs with the schema as `search_path`. */
 export const FEATURES: Part = {
   sql: `
@@ -102,47 +147,7 @@ create function sole_number(_feature text) returns int language sql stable as $$
   select ('x' || encode(own, 'hex'))::bit(32)::int from substr(receipt_hash(_feature, null), 1, 4) own
   where not exists (select from fenced_features() other where other <> _feature and substr(receipt_hash(other, null), 1, 4) = own) $$;
 
-create function detach_feature(a jsonb) returns json language plpgsql as $$
-declare
-  _feature text = a->>'feature'; _prefix text = a->>'prefix'; _name text = substr(_feature, length(_prefix) + 1);
-  _names text[] = array(select jsonb_array_elements_text(a->'names')); _cluster text = a->>'cluster';
-  _queue text = regexp_replace(_name, '/[^/]*$', ''); _head uuid = key_id(_feature, 'head');
-  _number int; _server text; _waiting bigint; _sources bytea[] = '{}'; _source bytea = ''; _of int;
-begin
-  set local lock_timeout = '4s';
-  perform pg_advisory_xact_lock(${lockOf("_feature")});
-  perform from fences where feature = _feature order by part for update;
-  if feature_version(a) <> a->>'version' then return '["used", ""]'; end if;
-  select id into _server from members where cluster = _cluster and seen > now() - interval '1 minute' and not a->'cleared' ? id;
-  if found then return json_build_array('server', _server); end if;
-  _number = sole_number(_feature);
-  if _number is not null then
-    select count(*) into _waiting from outbox where cluster = _cluster and queue = _queue and error is null;
-    if _waiting > 0 then return json_build_array('outbox', _waiting::text); end if;
-    delete from outbox where cluster = _cluster and queue = _queue and error is not null;
-    loop
-      select substring(uuid_send(id) for 6), feature into _source, _of from effects where substring(uuid_send(id) for 6) > _source order by 1 limit 1;
-      exit when not found;
-      if _of = _number then _sources = _sources || _source; end if;
-    end loop;
-  end if;
-  -- A round that stays would fence a later consumer of the same name.
-  delete from effect_rounds where source = any (_sources || array(
-    select substr(receipt_hash(_feature, consumer), 5, 6) from (
-      select substr(slot, 11) from rows where id = _head and slot > 'dconsumer/' and slot < 'dconsumer0'
-      union
-      select jsonb_path_query(decoded(value), '$[*]') #>> '{}' from rows where id = _head and slot = 'dremoved') known (consumer)));
-  with deleted as (delete from fences where feature = _feature returning holder || ' ' || epoch as term, epoch)
-  insert into deletions values (_feature, 0, array(select distinct term from deleted), _sources, (select coalesce(max(epoch), 0) from deleted))
-    on conflict (feature) do update set part = 0, terms = excluded.terms, sources = _sources, epoch = greatest(deletions.epoch, excluded.epoch);
-  delete from registers where feature = any (_names);
-  delete from register_floors where feature = any (_names);
-  -- The feature may have kept its table of owners in a coordination of the application.
-  update registers set value = null, version = nextval('versions')
-    where feature = any (array(select feature from register_floors where starts_with(feature, _prefix)))
-      and key > 'v/objects/' and key < 'v/objects0' and regexp_replace(key, '^v/objects/(/[^/]+/)?', '') = _name;
-  return change_mark('null');
-end $$;
+${detachFunction("create", "= _queue")}
 
 create function purge_feature(a jsonb) returns json language plpgsql set enable_sort = off set enable_bitmapscan = off as $$
 declare _feature text = a->>'feature'; _part int; _sources bytea[]; _ids uuid[]; _count int; _bytes bigint; _number int;

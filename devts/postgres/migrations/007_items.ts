@@ -1,5 +1,7 @@
 /** The part of schema version 7 for what `once` publishes. `../../work/attempts/README.md` has the reason for each rule. */
+import { listFunction, WAITING_NAMES } from "./002_backup.ts";
 import { effectFunction, HOUR, SOURCE } from "./005_effects.ts";
+import { detachFunction } from "./006_features.ts";
 import type { Part } from "./part.ts";
 
 const TEXT = (name: string): string =>
@@ -18,6 +20,17 @@ const STORE = `
           'true', decode(a #>> '{items,bytes}', 'base64'), jsonb_build_object('receipt', _ids[1]));
       end if;`;
 
+/** Returns the name of the feature to which the waiting rows with a name belong. Another queue may be named `x/once`. */
+function featureOf(cluster: string, name: string): string {
+  return `case when (select data is not null and bytes is not null from outbox own
+      where own.cluster = ${cluster} and own.queue = ${name} and error is null order by n limit 1)
+    then regexp_replace(${name}, '/once$', '') else ${name} end`;
+}
+
+const WAITING_FEATURES = `select distinct ${
+  featureOf("a->>'cluster'", "waiting.queue")
+} from (${WAITING_NAMES}) waiting`;
+
 /** Runs with the schema as `search_path`. */
 export const ITEMS: Part = {
   sql: `${effectFunction("create or replace", CLAIM, STORE)}
@@ -34,6 +47,17 @@ begin
     end if;
   end loop;
   return to_json(_found);
+end $$;
+
+${listFunction("create or replace", WAITING_FEATURES)}
+
+${detachFunction("create or replace", "in (_queue, _queue || '/once')")}
+
+-- Adds the kind and the name of the feature to each result of "count_outbox".
+create or replace function list_backlogs(a jsonb) returns json language plpgsql as $$ begin
+  return (select coalesce(json_agg(one || jsonb_build_array(outbox_kind(one->>0, feature), feature) order by i), '[]')
+    from jsonb_array_elements(count_outbox(a)::jsonb) with ordinality counted (one, i),
+      lateral (select ${featureOf("one->>0", "one->>1")}) named (feature));
 end $$;
 
 -- In a rebuild, this drops the rows of publish(), of the option "transaction" and of the functions for SQL alike.

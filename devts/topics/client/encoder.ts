@@ -81,7 +81,9 @@ export class MessageEncoder {
     const value = isParsed ? data : this.#parse(what, data);
     const bytes = this.#encode(what, value);
     const mark = this.#isInput(bytes) ? INPUT_MARK : "";
-    return { key, id, trace: mark + trace, data: bytes };
+    // The outbox table refuses a longer one.
+    const fits = mark.length + trace.length <= MAX_TRACE;
+    return { key, id, trace: fits ? mark + trace : mark, data: bytes };
   }
 
   /** Returns true if the schema accepts its encoded output unchanged. */

@@ -459,3 +459,25 @@ Deno.test("what compaction cannot keep is refused", async () => {
   await assertRejects(() => one.events.publish("1"), TypeError, "needs a key");
   await assertRejects(() => one.events.view({ maxBytes: 0 }), RangeError);
 });
+
+Deno.test("a view that loads again reports exactly the values of Temporal that have changed", async () => {
+  const world = await World.start(define, { options: () => COMPACT });
+  const w = world.at("w");
+  const events: Topic<unknown> = world.owner.events;
+  const publish = (key: string, day: number): Promise<unknown> =>
+    world.settle(
+      events.publish([new Temporal.PlainDate(2030, 1, day)], { key }),
+    );
+  for (const key of ["gone", "same", "other"]) await publish(key, 1);
+  const view = await world.settle(w.events.view());
+  const changed: string[] = [];
+  view.onChange(({ key }) => changed.push(key));
+  world.cut(w);
+  await world.settle(events.publish(undefined, { key: "gone" }));
+  await publish("same", 1);
+  await publish("other", 2);
+  await world.settle(assertRejects(() => view.sync()));
+  world.network.healAll();
+  await world.clock.passUntil(() => !view.has("gone"), 60_000);
+  assertEquals(changed, ["gone", "other"]);
+});

@@ -3,12 +3,14 @@ import {
   assert,
   assertEquals,
   AssertionError,
+  assertMatch,
   assertRejects,
   assertStringIncludes,
   assertThrows,
 } from "@std/assert";
 import { PGlite } from "@electric-sql/pglite";
 import { createNode, type Node, type WorkFailure } from "@devts/devts";
+import { inspect } from "@devts/devts/inspect";
 import { KeyedObject, objects } from "@devts/devts/objects";
 import { memoryStorage } from "@devts/devts/storage";
 import { testClock } from "@devts/devts/testing";
@@ -19,6 +21,7 @@ import { faultTest, type Test } from "../../../tools/runner/_depth.ts";
 import { MemoryFile } from "../../backup/_memory_file.ts";
 import { backupWith } from "../../backup/backup.ts";
 import { restoreWith } from "../../backup/restore.ts";
+import type { ClusterView } from "../../inspect/cluster.ts";
 import { type Jobs, PermanentError } from "../../jobs/mod.ts";
 import { tinyJobs } from "../../jobs/tests/_database_cluster.ts";
 import { Postgres, POSTGRES_BIN, sql } from "../../postgres/_server.ts";
@@ -391,6 +394,64 @@ const RULES: Readonly<Record<string, Rule>> = {
     faults: [["isFromOnce && ", "", "jobs", "item_outbox.ts"]],
   },
 
+  "items that wait in the table are shown with the feature of their handler": {
+    async check(shop) {
+      const { node, parts, pool } = shop;
+      const notes = new Notes(node);
+      const { submit, done } = sources(
+        node,
+        parts,
+        (item, effects) => effects.once(pool, () => notes.add(effects, item)),
+      );
+      const handler = inspect(node);
+      const info = { remoteAddr: { hostname: "127.0.0.1" } };
+      const read = async (path: string): Promise<Response> =>
+        await handler(new Request(`http://localhost/${path}`), info);
+      {
+        await using _stop = await stopPumps(shop);
+        await submit().then(done);
+        await shop.sql(
+          `update ${shop.schema}.outbox set added = now() - interval '2 minutes'`,
+        );
+        const names = ["flow", "queue", "sales"];
+        let metrics = "";
+        // It leaves out what does not answer within seconds.
+        await until(async () => {
+          metrics = await (await read("metrics")).text();
+          return /^devts_outbox_oldest_wait_seconds.* 1\d\d/m.test(metrics);
+        });
+        assertEquals(metrics.match(/.*\/once".*state.*/g), null);
+        for (const name of names) {
+          assertStringIncludes(metrics, `once_rows{queue="${name}"} 1`);
+          assertMatch(metrics, RegExp(`seconds{queue="${name}"} 1\\d\\d`));
+        }
+        let view: ClusterView | undefined;
+        await until(async () => {
+          view = await (await read("cluster")).json();
+          return Boolean(view?.queues?.[0]?.outbox);
+        });
+        const { queues = [], topics = [], workflows = [] } = view ?? {};
+        assertEquals(queues.map((one) => [one.name, one.outbox?.count]), [
+          ["queue", 0],
+        ]);
+        assertEquals(
+          [
+            workflows[0]?.outbox,
+            queues[0]?.outbox?.problem,
+            topics[0]?.outboxProblem,
+          ].map((text) =>
+            /items of 1 once\(\) of "(\w+)"/.exec(text ?? "")?.[1]
+          ),
+          names,
+        );
+        // A search would take any other name for a feature without servers.
+        const [, waiting = []] = await shop.backend.stored?.() ?? [];
+        assertEquals(waiting.toSorted(), names);
+      }
+      await notes.are("job message step");
+    },
+  },
+
   "a backup has the items that wait in the table": {
     async check(shop) {
       const { node, parts, pool } = shop;
@@ -577,6 +638,45 @@ const RULES: Readonly<Record<string, Rule>> = {
         "done",
       ]);
       await notes.are("job step");
+    },
+  },
+
+  "retryAll skips the unfinished job of a run that has compensated": {
+    async check(shop) {
+      const queue = shop.node.use(
+        "queue",
+        shop.parts.jobs<string>({ ...PATIENT, ...NO_RETRY }),
+      );
+      queue.work(async (item, { once }) => {
+        await once(shop.pool, (tx) => shop.sell(tx, item));
+        throw new Error("broken");
+      });
+      const flow = shop.node.use(
+        "flow",
+        shop.parts.workflow(async (step) => {
+          try {
+            await step.call("charge", queue, "charge");
+          } finally {
+            await step.shielded.do(
+              "refund",
+              () => shop.sell(shop.pool, "refund"),
+            );
+          }
+        }, PATIENT),
+      );
+      const id = await flow.start();
+      await until(async () => (await queue.stats()).delayed === 1);
+      await flow.cancel(id);
+      await assertRejects(() => flow.result(id));
+      await resolved(shop);
+      const [job = ""] = await failedJobs(queue);
+      assertStringIncludes((await queue.get(job))?.error ?? "", UNFINISHED);
+      assertEquals(
+        [await queue.retryAll(), await queue.retry(job)],
+        [0, false],
+      );
+      assertEquals((await flow.get(id))?.state, "cancelled");
+      assertEquals(await shop.sold(), "charge refund");
     },
   },
 
