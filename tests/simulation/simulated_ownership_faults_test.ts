@@ -148,8 +148,8 @@ const FAULTS: Readonly<Record<string, Fault>> = {
   },
   "a run is retried alone": {
     file: "runner.ts",
-    code: "if (!this.#parent.hasAnswered) return",
-    fault: "return",
+    code: "if (!this.#parent.hasAnswered) {",
+    fault: "if (true) {",
     theme: "outage",
     breaks: /without its parent|work follows/,
   },

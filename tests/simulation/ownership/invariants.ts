@@ -124,6 +124,22 @@ export class Audit {
       walk(first).some(([one]) => this.#has(one, "fails", "is late"));
   }
 
+  /** A cancelled child stays failed if shielded work has failed that is no compensation, as its parent may have compensated. */
+  #isUnfinished(run: Part): boolean {
+    const { state, steps = [] } = this.#end(run) ?? {};
+    if (run.kind !== "run" || run === this.#tree || state !== "failed") {
+      return false;
+    }
+    return steps.some(({ name, state }) => {
+      const part = this.#partOf(name);
+      const guard = this.#above.get(part)?.at(-1) ?? run;
+      const isUndo = isGuard(guard) && guard.undo === part &&
+        this.#has(guard, "compensates a cancel", "compensates a failure");
+      return state === "failed" && "isShielded" in part && part.isShielded &&
+        !isUndo;
+    });
+  }
+
   // The invariants
 
   #checkWork(work: Work): void {
@@ -218,7 +234,8 @@ export class Audit {
       isGuard(part) && this.#has(part.undo, "fails", "is late") &&
       above.some((one) => isGuard(one) && this.#has(one.undo, "begins"))
     );
-    if (this.#isPaused(run) && !isTampered && !isHandled) {
+    const isUnfinished = walk(run).some(([part]) => this.#isUnfinished(part));
+    if (this.#isPaused(run) && !isTampered && !isHandled && !isUnfinished) {
       this.#fail("one retry of the roots does not finish a cancel", id);
     }
   }
