@@ -1,6 +1,6 @@
 /** Makes the seeds of `simulateApp` cheaper, for searches that need thousands of them. */
-import { LIMITS, type Limits } from "../../devts/workflows/options.ts";
-import { TIMES } from "../../node/objects/host/host.ts";
+import { LIMITS, type Limits } from "../../devts/workflows/tests/_limits.ts";
+import { TIMES } from "../../node/objects/tests/_small.ts";
 
 /** Each of three servers owns some. With the default numbers, most of the CPU time goes to empty partitions. */
 const PARTITIONS = 4;

@@ -5,6 +5,7 @@ import { internalObjects } from "../objects.ts";
 import type { Objects, ObjectsOptions } from "../api/types.ts";
 
 export { Disk } from "../../sim/disk.ts";
+export { TIMES } from "../host/host.ts";
 
 export function smallObjects<T extends KeyedObject<never>>(
   Class: ObjectClass<T>,
