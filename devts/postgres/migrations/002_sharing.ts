@@ -3,7 +3,10 @@ import { ADD_JOB } from "./001_functions.ts";
 import { type Part, REFUSE_IF_RENAMED } from "./part.ts";
 
 /** The function of version 1 with one more check. It keeps its grants. */
-const GUARDED = ADD_JOB.replace("create function", "create or replace function")
+export const GUARDED: string = ADD_JOB.replace(
+  "create function",
+  "create or replace function",
+)
   .replace("\nbegin\n", () => `\nbegin${REFUSE_IF_RENAMED}`);
 
 const VIEWS = `

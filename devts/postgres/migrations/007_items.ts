@@ -1,24 +1,43 @@
 /** The part of schema version 7 for what `once` publishes. `../../work/attempts/README.md` has the reason for each rule. */
 import { listFunction, WAITING_NAMES } from "./002_backup.ts";
-import { effectFunction, HOUR, SOURCE } from "./005_effects.ts";
+import { GUARDED } from "./002_sharing.ts";
+import { ADDING } from "./005_adding.ts";
+import { effectFunction, EFFECTS, HOUR, SOURCE } from "./005_effects.ts";
 import { detachFunction } from "./006_features.ts";
 import type { Part } from "./part.ts";
 
 const TEXT = (name: string): string =>
   `convert_from(decode(a #>> '{items,${name}}', 'base64'), 'utf8')`;
 
+const IS_MUTED = "coalesce(current_setting('devts.muted', true), '') = 'on'";
+
 const CLAIM = `
     if a ? 'muted' then perform set_config('devts.muted', 'on', true); end if;`;
 
 const STORE = `
       -- Items can call any method. The functions that only add cannot forge such a row, as none sets "data" and "bytes".
-      if a ? 'items' then
+      if a ? 'items' and not ${IS_MUTED} then
         insert into outbox (cluster, queue, id, data, bytes, options)
         values (${TEXT("cluster")},
           ${TEXT("queue")},
           ${TEXT("id")},
           'true', decode(a #>> '{items,bytes}', 'base64'), jsonb_build_object('receipt', _ids[1]));
       end if;`;
+
+/**
+ * Returns a function of an earlier version, changed to add no row in a rebuild. A trigger or a rule would make the upgrade
+ * wait for each transaction that has added a job. `add_group_job` reads the number of its row from the sequence, so a
+ * dropped row takes one too.
+ */
+function mutable(name: string, earlier: string): string {
+  const start = earlier.indexOf(`create or replace function ${name}(`);
+  return `${earlier.slice(start, earlier.indexOf("end $$;", start))}end $$;`
+    .replace(
+      /insert into outbox[^;]*;/,
+      (insert) =>
+        `if ${IS_MUTED} then perform nextval('versions'); else\n  ${insert}\n  end if;`,
+    );
+}
 
 /** Returns the name of the feature to which the waiting rows with a name belong. Another queue may be named `x/once`. */
 function featureOf(cluster: string, name: string): string {
@@ -60,10 +79,10 @@ create or replace function list_backlogs(a jsonb) returns json language plpgsql 
       lateral (select ${featureOf("one->>0", "one->>1")}) named (feature));
 end $$;
 
--- In a rebuild, this drops the rows of publish(), of the option "transaction" and of the functions for SQL alike.
--- A trigger would need a new function, which fails pg_restore --clean of an earlier dump. "add_group_job" reads the
--- number of its row from the sequence, so a dropped row takes one too.
-create rule muted as on insert to outbox
-  where case when current_setting('devts.muted', true) = 'on' then nextval('versions') > 0 end do instead nothing;
+${mutable("add_job", GUARDED)}
+
+${mutable("add_encoded", ADDING.sql)}
+
+${mutable("publish", EFFECTS.sql)}
 `,
 };

@@ -729,6 +729,26 @@ const RULES: Readonly<Record<string, Rule>> = {
       ],
     },
 
+  "in a muted transaction, no function adds a row": {
+    async check({ pool, schema, name }) {
+      const rows = [{ id: "a", bytes: "", options: {} }];
+      const encoded = JSON.stringify({ cluster: name, queue: "none", rows });
+      const client = await pool.connect();
+      try {
+        await client.query("begin");
+        for (const [muted, count] of [["on", 0], ["", 4]] as const) {
+          await client.query(`set local devts.muted = '${muted}';
+            select ${schema}.add_job('${name}', 'none', '1'), ${schema}.add_group_job('${name}', 'none', 'a', '1'),
+              ${schema}.publish('${name}', 'none', '1'), ${schema}.add_encoded('${encoded}')`);
+          const added = `select from ${schema}.outbox where queue = 'none'`;
+          assertEquals((await client.query(added)).rowCount, count);
+        }
+      } finally {
+        client.release(true);
+      }
+    },
+  },
+
   "a rebuild publishes nothing twice, and misses nothing": {
     async check(shop) {
       const notes = new Notes(shop.node);
