@@ -124,14 +124,13 @@ export class Audit {
       walk(first).some(([one]) => this.#has(one, "fails", "is late"));
   }
 
-  /** A cancelled child stays failed if shielded work has failed that is no compensation, as its parent may have compensated. */
+  /** A cancelled child stays failed if shielded work has failed that is no compensation, as its parent may have compensated. So does a root whose retry would restart such a child. */
   #isUnfinished(run: Part): boolean {
     const { state, steps = [] } = this.#end(run) ?? {};
-    if (run.kind !== "run" || run === this.#tree || state !== "failed") {
-      return false;
-    }
+    if (run.kind !== "run" || state !== "failed") return false;
     return steps.some(({ name, state }) => {
       const part = this.#partOf(name);
+      if (run === this.#tree && part.kind !== "run") return false;
       const guard = this.#above.get(part)?.at(-1) ?? run;
       const isUndo = isGuard(guard) && guard.undo === part &&
         this.#has(guard, "compensates a cancel", "compensates a failure");
