@@ -151,7 +151,7 @@ const FAULTS: Readonly<Record<string, Fault>> = {
     code: "if (!this.#parent.hasAnswered) {",
     fault: "if (true) {",
     theme: "outage",
-    breaks: /without its parent|work follows/,
+    breaks: /without its parent|work follows|does not repair/,
   },
   "a retry that comes while the run works is forgotten": {
     file: "family.ts",
