@@ -81,6 +81,23 @@ testDefined("a consumer converts no message twice", async (world) => {
   );
 });
 
+testDefined("it computes no new field from converted data", async (world) => {
+  const sale = z.object({
+    price: z.number().transform((euros) => 100 * euros),
+  });
+  const taxed = sale.transform((one) => ({ ...one, tax: 0.19 * one.price }));
+  assertEquals(
+    await consume(
+      world,
+      [{ price: 2 }],
+      { schema: sale },
+      { schema: taxed },
+      { schema: sale },
+    ),
+    [[{ price: 200 }], [1, 0]],
+  );
+});
+
 Deno.test(
   "a transaction takes a message whose trace leaves no room for the mark",
   { ignore: !POSTGRES_BIN },

@@ -11,6 +11,7 @@ import { checkText } from "../../work/attempts/checks.ts";
 import { decode, type Payloads } from "../../work/attempts/payloads.ts";
 import { parseExactly } from "../../work/outbox/exact_json.ts";
 import { refusalOf } from "../../work/attempts/errors.ts";
+import { isSameData } from "../../work/same_data.ts";
 import { parseStored, withMissing } from "../../work/stored_schema.ts";
 import type { Encoded } from "../batch.ts";
 import { INPUT_MARK, isInput } from "../input_mark.ts";
@@ -166,18 +167,33 @@ export class MessageEncoder {
     const data = isSql
       ? originalOf(record, (bytes) => payloads.decode(bytes))
       : this.decode(record);
-    const isConverted = !isSql && !isInput(record.trace);
+    // The application names its type.
+    if (!isSql && !isInput(record.trace)) {
+      return this.#completed(record, data) as T;
+    }
     try {
-      const output = this.#parse("", data, !isSql);
-      // The application names its type. Converted data only gets the defaults that it lacks.
-      return (isConverted
-        ? withMissing(this.decode(record), output)
-        : output) as T;
+      return this.#parse("", data, !isSql) as T;
     } catch (error) {
-      // A schema may refuse its own output, such as the `Date` that it has made of a string.
-      if (isConverted) return this.decode(record);
       throw refusalOf(reasonOf(error));
     }
+  }
+
+  /** Returns data that a schema may have converted, with the defaults that it lacks. */
+  #completed(record: Content, data: unknown): unknown {
+    const outputs: unknown[] = [];
+    try {
+      outputs.push(this.#parse("", data, true));
+      outputs.push(this.#parse("", outputs[0], true));
+    } catch {
+      // A schema may refuse its own output, such as the `Date` that it has made of a string.
+      outputs.push(this.decode(record));
+    }
+    const [once, twice = once] = outputs
+      .map((output) => withMissing(this.decode(record), output));
+    if (isSameData(once, twice)) return once;
+    throw refusalOf(
+      "its schema adds a field that may depend on data which was converted before: add that field in the handler",
+    );
   }
 
   #parse(what: string, data: unknown, isStored = false): unknown {
