@@ -19,8 +19,8 @@ let uses = 0;
 export class Interest {
   /** Is called each time that the function uses the promise, before that takes effect. */
   onUse: (() => void) | null = null;
-  /** Is called at its next use. */
-  onRevival: (() => void) | null = null;
+  /** Are called at its next use. */
+  onRevival: (() => void)[] | null = null;
   /** Of a step: the wrapper that seems to await it. */
   wrapper: Interest | undefined;
   /** The turn in which its last race was decided. */
@@ -71,7 +71,7 @@ export class Interest {
     this.#wasRaced ||= isRace;
     uses++;
     this.onUse?.();
-    this.onRevival?.();
+    for (const revive of this.onRevival ?? []) revive();
     this.onRevival = null;
   }
 

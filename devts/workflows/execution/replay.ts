@@ -9,6 +9,7 @@ import {
   type Head,
   lastOrderOf,
   patchKeyOf,
+  RETRIED,
   STEP,
   type StepRow,
   titleOf,
@@ -35,8 +36,14 @@ export class Replay {
   #firstNew: Call | null = null;
   /** The step that a retry has reopened, until the function asks for it. */
   #reopened: Head["reopened"];
+  readonly #store: KeyStore;
+  /** The names of the steps that a retry repeats, and of the **early** ones: those had succeeded before this code reached them. */
+  readonly #repeated = new Set<string>();
+  readonly #early = new Set<string>();
+  #followsEarly = false;
 
   constructor(store: KeyStore) {
+    this.#store = store;
     for (const [key, row] of store.entries<StepRow>(STEP)) this.add(key, row);
     this.storedOrder = lastOrderOf([...this.#unasked, ...this.#spare]);
     this.#reopened = store.get<Head>(HEAD)?.reopened;
@@ -45,6 +52,11 @@ export class Replay {
   /** Number of rows that the function has not asked for yet. */
   get left(): number {
     return this.#unasked.size;
+  }
+
+  /** The spare rows that the function has not asked for. */
+  get spare(): KeyedRow[] {
+    return [...this.#spare];
   }
 
   /** Returns true if the run had got beyond this point of a turn, before a retry deleted its failed steps. */
@@ -69,6 +81,28 @@ export class Replay {
     // A cancel has refused it, and the code of this retry shields it.
     const { kind, n, started } = row;
     return { key, row: { kind, n, started, isQueued: true, shield: "undo" } };
+  }
+
+  /**
+   * Notes a step, and returns true if it may have run under another count. That happens in a loop which has gone on after
+   * a failure: once the repeated step succeeds, the rest of its round takes the rows of the next round.
+   */
+  isShifted(
+    name: string,
+    key: string,
+    row: StepRow | null,
+    turn: number,
+  ): boolean {
+    const followsEarly = this.#followsEarly;
+    const { isSpare, kind, value, order = Infinity } = row ?? {};
+    this.#followsEarly = !!isSpare && !!value && order <= turn;
+    if (this.#followsEarly && kind !== "waitFor") this.#early.add(name);
+    if (this.#store.has(RETRIED + key) && !this.#followsEarly) {
+      this.#repeated.add(name);
+      return false;
+    }
+    return !row && followsEarly && this.#early.has(name) &&
+      !this.#early.isDisjointFrom(this.#repeated);
   }
 
   /** Notes that the function has asked for a step. Returns false if its row is that of another kind of step. */

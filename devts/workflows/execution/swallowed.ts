@@ -120,7 +120,7 @@ export class Swallowed {
     this.#unheard = undefined;
   }
 
-  /** Notes that a wrapper settles which has lost. */
+  /** Notes that a wrapper settles which has lost, or a branch of such a join. */
   reachedLoser(wrapper: Interest): void {
     this.#losers.push(wrapper);
   }
@@ -161,9 +161,9 @@ export class Swallowed {
         this.#suspect(one);
         chain.push(one);
       }
-      loser.onRevival = () => {
+      (loser.onRevival ??= []).push(() => {
         for (const one of chain) this.#suspects.get(one.name)?.delete(one);
-      };
+      });
     }
   }
 

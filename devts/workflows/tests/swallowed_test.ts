@@ -19,6 +19,10 @@ function firstOf(...all: Promise<unknown>[]): Promise<unknown> {
 
 const gap = async (step: Step): Promise<void> => await step.sleep("gap", HOUR);
 
+function pair(step: Step): Promise<unknown> {
+  return Promise.all([step.waitFor("m"), step.waitFor("other")]);
+}
+
 const LOSERS = {
   "behind then": (step) =>
     Promise.race([step.waitFor("m").then(() => {}), gap(step)]),
@@ -34,6 +38,9 @@ const LOSERS = {
       Promise.race([step.waitFor("m"), step.sleep("long", 9 * DAY)]),
       gap(step),
     ]),
+  "in a Promise.all": (step) => Promise.race([pair(step), gap(step)]),
+  "in a Promise.all in an async function": (step) =>
+    Promise.race([(async () => await pair(step))(), gap(step)]),
   "in a race built with new Promise": (step) =>
     firstOf(step.waitFor("m"), step.sleep("gap", HOUR)),
   "in an async function in such a race": (step) =>
@@ -116,6 +123,41 @@ Deno.test("a swallowed message that no wait wants counts as unread", async () =>
   assertEquals([run?.state, run?.unread], ["done", [{ name: "m", data: 1 }]]);
 });
 
+Deno.test("a crash does not skip the failure for a swallowed message", async () => {
+  await using lab = new Lab();
+  const began = Promise.withResolvers<void>();
+  const deploy = (work: () => unknown) =>
+    lab.deploy(async (step) => {
+      await LOSERS["in an async function"](step);
+      await step.sleep("rest", 2 * HOUR);
+      const slow = step.do("slow", work);
+      await step.sleep("soon", 0);
+      await step.waitFor("m");
+      await slow;
+    });
+  const before = await deploy(() => new Promise(() => began.resolve()));
+  const id = await before.start();
+  await lab.clock.advance(2 * HOUR);
+  await before.send(id, "m");
+  const advanced = lab.clock.advance(HOUR);
+  await began.promise;
+  for (let isOver = false; !isOver;) {
+    const { steps = [] } = await before.get(id) ?? {};
+    isOver = steps.some(({ name, state }) =>
+      name === "soon" && state === "done"
+    );
+  }
+  await lab.node?.close();
+  await advanced;
+  lab.node = null;
+  const after = await deploy(() => {});
+  await lab.clock.advance(HOUR);
+  assertMatch(
+    (await after.get(id))?.error?.message ?? "",
+    /has taken a message/,
+  );
+});
+
 const UNRACED: Readonly<Record<string, Round>> = {
   async "is awaited later"(step) {
     const wait = step.waitFor("m");
@@ -128,6 +170,16 @@ const UNRACED: Readonly<Record<string, Round>> = {
     while (!await Promise.race([wait, step.sleep("gap", 0)])) {
       await step.sleep("rest", 4 * HOUR);
     }
+  },
+  async "stands in a Promise.all that loses, and is awaited later"(step) {
+    const all = Promise.all([
+      step.waitFor("m"),
+      step.sleep("late", 3 * HOUR),
+      step.sleep("later", 5 * HOUR),
+    ]);
+    await Promise.race([all, gap(step)]);
+    await step.sleep("rest", 3 * HOUR);
+    await all;
   },
   "stands in Promise.all": (step) =>
     Promise.all([
