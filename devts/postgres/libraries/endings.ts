@@ -9,12 +9,13 @@ export type Ending = "commit" | "rollback" | "other";
 
 const KEYWORD = /\b(?:commit|end|rollback|abort|prepare)\b/i;
 const LETTER = String.raw`a-z_\x80-\uffff`;
+const BLANK_LINE = String.raw`[ \t\f]*(?:--[^\n\r]*)?[\n\r]`;
 /** The tokens of PostgreSQL that matter here. Of a block comment and a dollar-quoted string, it matches the start. */
 const TOKEN = new RegExp(
   [
     String.raw`--[^\n\r]*|/\*|;`,
-    // A string with escapes can continue on the next line.
-    String.raw`e'[^'\\]*(?:(?:\\.|'(?:[ \t\f]*[\n\r]\s*)?')[^'\\]*)*'`,
+    // A string with escapes can continue on a later line.
+    String.raw`e'[^'\\]*(?:(?:\\.|'(?:(?:${BLANK_LINE})+[ \t\f]*)?')[^'\\]*)*'`,
     `'[^']*'|"[^"]*"`,
     String.raw`\$(?:[${LETTER}][\d${LETTER}]*)?\$`,
     String.raw`[${LETTER}][\d$${LETTER}]*`,
