@@ -1,4 +1,4 @@
-/** The real libraries, behind one interface. Each converts its results if it can. This also runs in Node.js and Bun. */
+/** The real libraries, behind one interface. This also runs in Node.js and Bun. */
 import { AsyncLocalStorage } from "node:async_hooks";
 import type { PGlite, Transaction as LiteTx } from "@electric-sql/pglite";
 import { sql as raw } from "drizzle-orm";
@@ -10,6 +10,7 @@ import {
   CamelCasePlugin,
   CompiledQuery,
   Kysely,
+  type KyselyPlugin,
   ParseJSONResultsPlugin,
   PostgresDialect,
   type Transaction as KyselyTx,
@@ -129,18 +130,52 @@ export function connectedLite(db: PGlite): Connected {
 function sqlOf(
   { connectionString, max }: Settings,
   isPooled = false,
+  options: postgresJs.Options<Record<string, never>> = {},
 ): postgresJs.Sql {
+  return postgresJs(connectionString, {
+    max,
+    ...isPooled && { prepare: false },
+    onnotice() {},
+    ...options,
+  });
+}
+
+function convertingSqlOf(settings: Settings): postgresJs.Sql {
   const from = (value: unknown): unknown =>
     typeof value === "string" && /^[["]/.test(value)
       ? JSON.parse(value)
       : value;
   const transform = { column: { from: postgresJs.toCamel }, value: { from } };
-  return postgresJs(connectionString, {
-    max,
-    ...isPooled && { prepare: false },
-    onnotice() {},
-    transform,
+  return sqlOf(settings, false, { transform });
+}
+
+function drizzleOnSql(sql: postgresJs.Sql): Connected {
+  return connected(
+    drizzleJs(sql),
+    (tx, text) => tx.execute(raw.raw(text)),
+    () => sql.end({ timeout: 0.1 }),
+    (tx, work) => tx.transaction(work),
+  );
+}
+
+function knexOf(
+  { max, connectionTimeoutMillis = 60_000, ...connection }: Settings,
+  config: Knex.Config = {},
+): Connected {
+  const db = knex({
+    client: "pg",
+    connection: () => ({ ...connection } as Knex.PgConnectionConfig),
+    pool: { min: Math.min(2, max), max },
+    acquireConnectionTimeout: connectionTimeoutMillis,
+    log: { warn() {} },
+    ...config,
   });
+  return connected(
+    db,
+    (tx, text) => typed<Knex.Transaction>()(tx).raw(text),
+    () => db.destroy(),
+    (tx, work) => tx.transaction(work),
+  );
 }
 
 function drizzleOnPg(settings: Settings, hasReplica: boolean): Connected {
@@ -158,11 +193,15 @@ function drizzleOnPg(settings: Settings, hasReplica: boolean): Connected {
   );
 }
 
-function kyselyOn(pool: pg.Pool, own: OnceOptions): Connected {
+function kyselyOn(
+  pool: pg.Pool,
+  own: OnceOptions,
+  plugins: KyselyPlugin[] = [],
+): Connected {
   type Tables = { users: { name: string } };
   const db = new Kysely<Tables>({
     dialect: new PostgresDialect({ pool }),
-    plugins: [new CamelCasePlugin(), new ParseJSONResultsPlugin()],
+    plugins,
   });
   const library = connected(
     db,
@@ -190,6 +229,7 @@ function sequelizeOf(
   });
 }
 
+/** Each has its default settings, except for its logs, the size of its pool, and what a scenario or a pooler needs. */
 export const LIBRARIES = {
   "pg"(settings) {
     const pool = new pg.Pool(settings);
@@ -202,32 +242,10 @@ export const LIBRARIES = {
   "postgres.js": (settings, isPooled?) =>
     connectedSql(sqlOf(settings, isPooled)),
   "Drizzle on pg": (settings) => drizzleOnPg(settings, false),
-  "Drizzle on postgres.js"(settings, isPooled?) {
-    const sql = sqlOf(settings, isPooled);
-    return connected(
-      drizzleJs(sql),
-      (tx, text) => tx.execute(raw.raw(text)),
-      () => sql.end({ timeout: 0.1 }),
-      (tx, work) => tx.transaction(work),
-    );
-  },
+  "Drizzle on postgres.js": (settings, isPooled?) =>
+    drizzleOnSql(sqlOf(settings, isPooled)),
   "Kysely": (settings) => kyselyOn(new pg.Pool(settings), {}),
-  "Knex"({ max, connectionTimeoutMillis = 60_000, ...connection }) {
-    const db = knex({
-      client: "pg",
-      connection: () => ({ ...connection } as Knex.PgConnectionConfig),
-      pool: { min: Math.min(2, max), max },
-      acquireConnectionTimeout: connectionTimeoutMillis,
-      postProcessResponse: (result) => ({ count: result?.rowCount }),
-      log: { warn() {} },
-    });
-    return connected(
-      db,
-      (tx, text) => typed<Knex.Transaction>()(tx).raw(text),
-      () => db.destroy(),
-      (tx, work) => tx.transaction(work),
-    );
-  },
+  "Knex": (settings) => knexOf(settings),
   "Sequelize"(settings) {
     const db = sequelizeOf(settings);
     return connected(
@@ -282,6 +300,18 @@ export const VARIANTS = {
     const pool = new pg.Pool(settings);
     return kyselyOn(pool, { pool });
   },
+  "Knex on a pool of pg"(settings) {
+    const pool = new pg.Pool(settings);
+    return {
+      ...connected(
+        knex({ client: "pg", connectionPool: pool }),
+        (tx, text) => tx.raw(text),
+        () => pool.end(),
+        (tx, work) => tx.transaction(work),
+      ),
+      onPool: (text) => pool.query(text),
+    };
+  },
   "Sequelize with CLS"(settings) {
     const store = new AsyncLocalStorage<Map<string, unknown>>();
     Sequelize.useCLS({
@@ -296,4 +326,21 @@ export const VARIANTS = {
       return db.close();
     });
   },
+} satisfies Record<string, Connect>;
+
+/** Setups that convert results. */
+export const CONVERTING = {
+  "postgres.js with a transform": (settings) =>
+    connectedSql(convertingSqlOf(settings)),
+  "Drizzle with a transform": (settings) =>
+    drizzleOnSql(convertingSqlOf(settings)),
+  "Kysely with plugins": (settings) =>
+    kyselyOn(new pg.Pool(settings), {}, [
+      new CamelCasePlugin(),
+      new ParseJSONResultsPlugin(),
+    ]),
+  "Knex with postProcessResponse": (settings) =>
+    knexOf(settings, {
+      postProcessResponse: (result) => ({ count: result?.rowCount }),
+    }),
 } satisfies Record<string, Connect>;
