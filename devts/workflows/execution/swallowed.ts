@@ -5,9 +5,9 @@
  * and its code may drop the message. Two observations show that:
  *
  * - The message, or a step that follows from it, settles an argument of a race that had lost before. That is **certain**.
- * - Nothing visible follows from the message, as in a race built with `new Promise`. A helper that the function awaits
- *   only later looks the same. So the execution replays the history with the message at the newer wait, and takes it
- *   for swallowed only if the function then goes on.
+ * - The wait seems to be inside such an argument, or nothing visible follows from the message, as in a race built with
+ *   `new Promise`. A helper that the function awaits only later looks the same. So the execution replays the history with
+ *   the message at the newer wait, and takes it for swallowed only if the function then goes on.
  */
 import { quoted } from "@devts/node/internal";
 import { type StepRow, titleOf } from "../rows.ts";
@@ -98,6 +98,7 @@ export class Swallowed {
       this.#turn,
     ];
     this.#cause = this.#unheard = { call, name, steps, turn, cause };
+    if (call.interest.wrapper?.hasLost) this.#suspect(this.#cause);
   }
 
   asked(call: Call): void {
@@ -180,6 +181,6 @@ export function swallowedError({ delivery, reader }: Suspicion): RunError {
   return {
     name: "TypeError",
     message:
-      `the step ${older} has taken a message after it had lost a race, and the step ${newer} waits for it in vain. Pass the wait itself to step.race(), or use step.waitFor(names, { timeout }). A retry of the run gives that message to ${newer} too`,
+      `the step ${older} has taken a message after it had lost a race, and the step ${newer} waits for it in vain. Pass the wait itself to step.race(), or use step.waitFor(names, { timeout }). A retry of the run gives that message to ${newer}`,
   };
 }

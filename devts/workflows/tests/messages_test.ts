@@ -365,7 +365,7 @@ testRule(
     await lab.clock.advance(HOUR);
     await flow.send(id, "m", 1);
     await lab.clock.advance(2 * HOUR);
-    assertEquals(await flow.result(id), { data: 1 });
+    assertEquals((await flow.get(id))?.result, { data: 1 });
   },
   { file: "wait_queue.ts", code: "!mayHaveLost", fault: "true" },
 );

@@ -33,6 +33,17 @@ const LOSERS = {
       hidden(step, "m").then(() => step.do("note", () => {})),
       gap(step),
     ]),
+  "in a function that then waits for something else": (step) =>
+    Promise.race([
+      hidden(step, "m").then(() => step.waitFor("other")),
+      gap(step),
+    ]),
+  "in a function in a Promise.all inside a loser": (step) =>
+    Promise.race([
+      (async () =>
+        await Promise.all([hidden(step, "m"), hidden(step, "other")]))(),
+      gap(step),
+    ]),
   "in a race inside a loser": (step) =>
     Promise.race([
       Promise.race([step.waitFor("m"), step.sleep("long", 9 * DAY)]),
@@ -90,7 +101,11 @@ for (const [where, race] of Object.entries(LOSERS)) {
 testRule(
   "a loser that settles shows a swallowed message",
   afterRace(
-    LOSERS["in a function that takes a step with the message"],
+    async (step) => {
+      const loser = hidden(step, "m").then(() => step.do("note", () => {}));
+      await step.sleep("first", 0);
+      await Promise.race([loser, gap(step)]);
+    },
     2 * HOUR,
   ),
   {
@@ -107,6 +122,29 @@ testRule(
     code: "turn === order && swallowed.hasGoneOn",
     fault: "false",
   },
+);
+
+testRule(
+  "a wait that only looks like a loser gets no message twice",
+  async (lab) => {
+    const flow = await lab.deploy(async (step) => {
+      const older = step.waitFor("m").then((one) => one?.data);
+      await gap(step);
+      const newer = await step.waitFor("m");
+      await step.do("note", () => {});
+      return [newer?.data, await older];
+    });
+    const id = await flow.start();
+    await lab.clock.advance(2 * HOUR);
+    await flow.send(id, "m", "ada");
+    await lab.clock.advance(HOUR);
+    await flow.retry(id);
+    await lab.clock.advance(HOUR);
+    await flow.send(id, "m", "bob");
+    await lab.clock.advance(HOUR);
+    assertEquals((await flow.get(id))?.result, ["ada", "bob"]);
+  },
+  { file: "execution.ts", code: "probe?.matches && row", fault: "false" },
 );
 
 Deno.test("a swallowed message that no wait wants counts as unread", async () => {
