@@ -380,11 +380,13 @@ const PROGRAMS: Readonly<Record<string, (run: Program) => Promise<unknown>>> = {
     for (let n = 0; n < 100; n++) await step.waitFor("never").catch(() => {});
     ledger.check(false, `${id} was not stopped`);
   },
-  async swallower({ step }) {
+  /** After a retry, it has its message. */
+  async swallower({ step, id, ledger }) {
     const wait = step.waitFor("m").then((message) => message?.data);
     await Promise.race([wait, null]);
     await step.waitFor("after m");
-    await step.waitFor("m", { timeout: 100 });
+    const message = await step.waitFor("m", { timeout: 100 });
+    ledger.check(message !== null, `${id} has lost its message`);
   },
 
   poison: ({ step, server }) => step.do("crash", () => server.crash()),

@@ -233,7 +233,7 @@ const RULES: Readonly<
     "execution.ts",
     "mayWait ? this.#invocation.swallowed.next() : undefined",
     "undefined",
-    /swallower is listed as done/,
+    /swallower has lost its message/,
     "runShortKinds",
   ],
   "47: a wrong use of step fails the run": [
