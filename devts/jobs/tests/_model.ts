@@ -70,7 +70,7 @@ export class Model {
       data,
       priority,
       added: now,
-      due: delay && now + delay,
+      due: delay && now + Number(delay),
       number: ++this.#last,
       attempts: 0,
       ended: 0,
@@ -102,7 +102,7 @@ export class Model {
     const isReserved = perKey === 1 && ofKey(this.jobs.values())
       .some(({ attempts, ended }) => attempts > 0 && ended === 0);
     const recent = ofKey(this.#starts)
-      .filter(({ at }) => at + (rate?.window ?? 0) > this.now);
+      .filter(({ at }) => at + Number(rate?.window ?? 0) > this.now);
     return ofKey(this.running.values()).length < perKey &&
       (attempts > 0 || !isReserved) &&
       recent.length < (rate?.limit ?? Infinity);
@@ -114,7 +114,7 @@ export class Model {
       [...all].filter((one) => (one.group || one.key) === (group || key))
         .length;
     const recent = this.#starts.filter(({ at }) =>
-      at + (rate?.window ?? 0) > this.now
+      at + Number(rate?.window ?? 0) > this.now
     );
     return !(group || key) ||
       count(this.running.values()) < perGroup &&
@@ -167,7 +167,7 @@ export class Model {
     const job = this.jobs.get(id);
     if (!job || job.state === "done" || this.running.has(id)) return false;
     job.priority = priority ?? job.priority;
-    if (delay !== undefined) job.due = this.now + delay;
+    if (delay !== undefined) job.due = this.now + Number(delay);
     return true;
   }
 
