@@ -236,7 +236,8 @@ async function checkStoredRuns(
     ["failed", undefined],
     ["handled", "handled"],
   ]);
-  assertEquals(await charges.retryAll(), 0);
+  // Only the pending job counts, as a request to its run.
+  assertEquals(await charges.retryAll(), 1);
   const { cause } = await assertRejects(() => checkout.result("failed"), Error);
   assertEquals(fieldsOf(cause), [true, "broken", 3]);
 }
