@@ -458,6 +458,35 @@ for (const cause of ["a timeout", "a cancel"]) {
   });
 }
 
+test("a parent that asks again does not repeat a failed compensation", async (shop) => {
+  const hotels = shop.flow(
+    "hotels",
+    (step) =>
+      saga(step, () => step.waitFor("confirmed"), async () => {
+        await shop.effect("try to refund")();
+        throw new Error("cannot refund");
+      }),
+  );
+  const flights = shop.flow(
+    "flights",
+    (step) =>
+      step.waitFor("confirmed")
+        .finally(() => step.shielded.sleep("notice", HOUR / 2)),
+  );
+  // It has failed, but cannot answer while the flight compensates.
+  const trips = shop.flow(
+    "trips",
+    (step) =>
+      Promise.all([step.call("hotel", hotels), step.call("flight", flights)]),
+  );
+  const orders = shop.flow("orders", (step) => step.call("trip", trips));
+  await shop.start(orders);
+  await shop.ask(orders.cancel("order"));
+  await shop.pass(HOUR);
+  assertEquals(await shop.stateOf(orders), "failed");
+  assertEquals(shop.seen, ["try to refund"]);
+});
+
 // A retry goes through the root
 
 test("retryAll of a queue continues the runs of its jobs, at any depth", async (shop) => {
