@@ -63,6 +63,8 @@ export class HeldConnection implements Lent {
   #isDeferred = false;
   /** The statement that travels with the commit, for the same reason. */
   #beforeCommit = "";
+  /** After the commit: returns true if the running code is a hook of the ORM, or a wrapper. */
+  #isHook: (() => boolean) | null = null;
 
   constructor(
     loan: Loan,
@@ -129,6 +131,7 @@ export class HeldConnection implements Lent {
 
   async #end(ending: "commit" | "rollback"): Promise<unknown> {
     if (this.#state !== "open") throw endedError();
+    const { isWrapper } = this.#gate;
     this.#gate.isWrapper = null;
     const text = ending === "commit" ? this.#beforeCommit + ending : ending;
     const answer = this.#isDeferred
@@ -138,6 +141,7 @@ export class HeldConnection implements Lent {
     if (this.#state === "open") this.#state = "ended";
     this.#hasCommitted ||= ending === "commit" &&
       propertiesOf(result).command !== "ROLLBACK";
+    if (this.#hasCommitted) this.#isHook = isWrapper;
     return result;
   }
 
@@ -173,6 +177,10 @@ export class HeldConnection implements Lent {
 
   /** Sends a statement of the application or its ORM. */
   #query(args: unknown[]): unknown {
+    if (this.#state !== "released" && this.#isHook?.()) {
+      this.#state = "idle";
+      return this.#send(args);
+    }
     const gate = this.#gate;
     const config = propertiesOf(args[0]);
     const text = String(config.text ?? at(config, "cursor").text ?? args[0]);
