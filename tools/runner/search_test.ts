@@ -137,6 +137,7 @@ const LEFT_OUT: Readonly<Record<string, string>> = {
   "routing/sim/simulate_test.ts": "tests the simulator",
   "tests/manual/simulated_guarantees_test.ts": "fixed scenarios",
   "tests/network/nats_test.ts": "real servers",
+  "tests/simulation/simulated_ownership_faults_test.ts": "planted faults",
 };
 
 Deno.test("each simulation and property test takes part in the search", async () => {

@@ -254,7 +254,7 @@ const RULES: Readonly<Record<string, Rule>> = {
     },
     faults: [
       ["joined = undefined;", "", "jobs", "receipts.ts"],
-      ["if a ? 'items' then", "if false then"],
+      ["if a ? 'items' and", "if false and"],
     ],
   },
 

@@ -154,7 +154,10 @@ Deno.test({
     await start("wait", "b");
     assertEquals((await orders.get("b"))?.input, "wait");
     await start("wait", "c");
-    await orders.start("late", { id: "c" });
+    await assertRejects(
+      () => orders.start("late", { id: "c" }),
+      RunConflictError,
+    );
     await start("wait", "d");
     assertEquals(await idsOf(orders, "running"), ["b", "c", "d"]);
     await start("wait", "e");
@@ -525,7 +528,10 @@ Deno.test({
       `select devts.add_job('shop', 'orders', '"wait"', 'r' || n)
        from generate_series(1, 50000) n`,
     );
-    await orders.start("late", { id: "r50000" });
+    await assertRejects(
+      () => orders.start("late", { id: "r50000" }),
+      RunConflictError,
+    );
     assertEquals((await orders.get("r50000"))?.input, "wait");
     assertEquals(await orders.cancel("r49999"), true);
     assertEquals(await orders.remove("r49998"), true);
@@ -592,7 +598,7 @@ Deno.test({
     );
     const { node, orders } = await shop.serve("old");
     for (const id of ["fail", "sleep", "done"]) await orders.start(id, { id });
-    await orders.send("pending", "go", "early");
+    await orders.send("pending", "go", "early", { early: true });
     await clock.advance(0);
     // No pump moves a row any more.
     shop.before = (_, operation) => {
