@@ -26,6 +26,7 @@ const TOKEN = new RegExp(
 /** Returns how a text would end its transaction, or `null`. */
 export function endingOf(text: string): Ending | null {
   if (!KEYWORD.test(text)) return null;
+  if (/^commit$/i.test(text)) return "commit";
   const endings: (Ending | null)[] = [];
   let isInBody = false;
   for (const words of statementsIn(text)) {

@@ -34,7 +34,10 @@ const GIVEN =
   "select id, _hour, _feature, decode(subject, 'hex') as subject from unnest(_ids, (a->>'subjects')::text[]) given (id, subject) order by id";
 
 /** Returns the definition of `effect`. A later version adds statements to its operations `claim` and `store`. */
-export function effectFunction(create: string, claim = "", store = ""): string {
+export function effectFunction(
+  create: string,
+  { claim = "", insert = "", store = "" } = {},
+): string {
   return `
 ${create} function effect(args text) returns text language plpgsql security definer
 set search_path from current set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
@@ -65,7 +68,7 @@ begin
         insert into effect_rounds values (_source, _round)
           on conflict (source) do update set round = greatest(effect_rounds.round, _round);
       end if;
-    end if;
+    end if;${insert}
     -- In order, so that batches with common messages cannot deadlock. "on conflict" makes each row a third slower.
     if cardinality(_ids) > 1 then
       begin

@@ -14,6 +14,14 @@ const IS_MUTED = "coalesce(current_setting('devts.muted', true), '') = 'on'";
 const CLAIM = `
     if a ? 'muted' then perform set_config('devts.muted', 'on', true); end if;`;
 
+/** A job or a step has one receipt. The statement for a batch would take longer. */
+const INSERT = `
+    if cardinality(_ids) = 1 then
+      insert into effects (id, hour, feature, subject)
+        values (_ids[1], _hour, _feature, decode(((a->>'subjects')::text[])[1], 'hex')) on conflict (id) do nothing;
+      if found then return concat('["', pg_current_xact_id(), '",[]]'); end if;
+    end if;`;
+
 const STORE = `
       -- Items can call any method. The functions that only add cannot forge such a row, as none sets "data" and "bytes".
       if a ? 'items' and not ${IS_MUTED} then
@@ -23,6 +31,8 @@ const STORE = `
           ${TEXT("id")},
           'true', decode(a #>> '{items,bytes}', 'base64'), jsonb_build_object('receipt', _ids[1]));
       end if;`;
+
+const EFFECT = { claim: CLAIM, insert: INSERT, store: STORE };
 
 /**
  * Returns a function of an earlier version, changed to add no row in a rebuild. A trigger or a rule would make the upgrade
@@ -52,7 +62,7 @@ const WAITING_FEATURES = `select distinct ${
 
 /** Runs with the schema as `search_path`. */
 export const ITEMS: Part = {
-  sql: `${effectFunction("create or replace", CLAIM, STORE)}
+  sql: `${effectFunction("create or replace", EFFECT)}
 -- Returns the sources that have expired receipts, each with its feature.
 create or replace function list_effects() returns json language plpgsql set enable_sort = off as $$
 declare _source bytea = ''; _hour int; _feature int; _found json[] = '{}';
