@@ -255,7 +255,7 @@ Deno.test("PostgreSQL", async (t) => {
         `select ${schema}.add_job('test', 'mails', '1'::jsonb)`,
       );
       assertEquals(await detach("a"), ["outbox", "1"]);
-      // What its handlers have published inside `once`.
+      // The items that its handlers have published inside `once`.
       await database.sql(
         `insert into ${schema}.outbox (cluster, queue, id, data, bytes, options) values ('test', 'mails/once', 'a', 'true', '', '{}')`,
       );

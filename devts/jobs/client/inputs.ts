@@ -71,7 +71,7 @@ export class Inputs {
     }
   }
 
-  /** Does the same if no caller could hear of a refusal. It then returns the input, so that the worker fails the job. */
+  /** Does the same if no caller would receive a refusal. It then returns the input, so that the worker fails the job. */
   unrefused(input: Uint8Array): Uint8Array {
     try {
       return this.relayed(() => this.#payloads.decode(input.slice()));

@@ -1,5 +1,5 @@
 /**
- * Tells what the function of a run has done with a promise. Each use of a promise, by `await` or `then`, reads its
+ * Observes how the function of a run uses a promise. Each use of a promise, by `await` or `then`, reads its
  * `constructor`. A race that `races.ts` does not see thus counts as a plain use, and has no losers.
  *
  * Callbacks run in the same order as with plain promises, so stored histories replay alike.
@@ -15,7 +15,7 @@ let isRacing = false;
 let watched = 0;
 let uses = 0;
 
-/** What the function of a run has done with a promise. */
+/** The uses of one promise by the function of a run. */
 export class Interest {
   /** Is called each time that the function uses the promise, before that takes effect. */
   onUse: (() => void) | null = null;

@@ -40,7 +40,7 @@ export interface App {
   >;
 }
 
-/** What both forms of `step` have. Their targets differ. */
+/** The methods that both forms of `step` have. Their targets differ. */
 interface Steps extends Pick<Step, "sleep"> {
   do(
     name: string,

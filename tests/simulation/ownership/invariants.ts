@@ -86,7 +86,7 @@ export class Audit {
     this.#count();
   }
 
-  // What no rule can give. One more exception, a handler that outlasts `runTimeout`, is in `world.ts`.
+  // The exceptions to the invariants. One more exception, a handler that outlasts `runTimeout`, is in `world.ts`.
 
   /** A race loser, or a branch that only sleeps or is not awaited yet, can overtake a `catch` of the same function. */
   #mayOvertake(guard: Guard, work: Work): boolean {

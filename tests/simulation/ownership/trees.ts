@@ -49,7 +49,7 @@ export interface Run {
 
 export type Part = Work | Sleep | Group | Guard | Run;
 
-/** What goes wrong in a tree: its jobs fail, it is cancelled and compensations fail, or anything. */
+/** The faults of a tree: its jobs fail, it is cancelled and compensations fail, or anything. */
 export type Theme = "outage" | "cancel" | "anything";
 
 const chance = (share: number): boolean => Math.random() < share;

@@ -77,7 +77,7 @@ export class World {
   /** Makes the effect of a handler that has begun at a time, once for each key. Returns false if it fails. */
   finish({ id, failures }: Work, key: string, began: number): boolean {
     if (Date.now() - began > RUN_TIMEOUT) {
-      // What no rule can give: a handler can outlast `runTimeout`.
+      // An exception to the invariants: a handler can outlast `runTimeout`.
       this.note(id, "is late", key);
       return false;
     }
