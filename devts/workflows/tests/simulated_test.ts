@@ -98,8 +98,8 @@ const RULES: Readonly<
   ],
   "9: also if a step rests on them from a later turn": [
     "failures.ts",
-    "isLate ? [] : this.#loose.splice(0)",
-    "[]",
+    "this.#current = this.#current.concat(parked);",
+    "",
     /was provisioned after its refund/,
   ],
   "10: a draining server starts no step": [
