@@ -99,6 +99,20 @@ test("a cancelled run starts no successor", async (shop) => {
   assertEquals(shop.seen, ["round 1"]);
 });
 
+test("remove frees the key of a cancelled job that hangs, also if the queue keeps none", async (shop) => {
+  const uploads = shop.queue(
+    "uploads",
+    (version) => shop.effect(`${version}`, version === "old" ? HOUR : 0)(),
+    { keep: 0 },
+  );
+  const old = await shop.ask(uploads.add("old", { key: "logo" }));
+  await shop.ask(uploads.add("new", { key: "logo" }));
+  await shop.ask(uploads.cancel(old));
+  await shop.ask(uploads.remove(old));
+  await shop.pass(10_000);
+  assertEquals(shop.seen, ["new"]);
+});
+
 test("a cancelled job keeps its key until its handler has stopped", async (shop) => {
   const uploads = shop.queue(
     "uploads",
@@ -488,6 +502,19 @@ test("a parent that asks again does not repeat a failed compensation", async (sh
 });
 
 // A retry goes through the root
+
+test("the retry of a job keeps its delay on its way through the run", async (shop) => {
+  const mails = shop.queue("mails", shop.flaky("mail"));
+  const signups = shop.flow("signups", (step) => step.call("mail", mails, 1));
+  await shop.start(signups);
+  const [{ id = "" } = {}] = await shop.failed(mails);
+  shop.isDown = false;
+  assert(await shop.ask(mails.retry(id, { delay: 60_000 })));
+  await shop.pass(50_000);
+  assertEquals([await shop.stateOf(signups), shop.seen], ["running", []]);
+  await shop.pass(20_000);
+  assertEquals([await shop.stateOf(signups), shop.seen], ["done", ["mail"]]);
+});
 
 test("retryAll of a queue continues the runs of its jobs, at any depth", async (shop) => {
   const mails = shop.queue("mails", (text) => shop.flaky(`${text}`)());
