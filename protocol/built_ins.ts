@@ -53,14 +53,16 @@ function readerOf(name = ""): ((data: unknown) => unknown) | undefined {
   // The types of the runtime declare it even where it is missing.
   const Class = (globalThis as unknown as Globals).Temporal?.[own];
   return Class && ((data) => {
-    try {
-      // If the rules of a time zone have changed, the stored offset keeps the instant.
-      return typeof data === "string"
-        ? Class.from(data, { offset: "use" })
-        : undefined;
-    } catch {
-      return undefined;
+    if (typeof data !== "string") return undefined;
+    // The text rounds an offset to minutes, so the zone knows better. If its rules have changed, the offset keeps the instant.
+    for (const offset of ["reject", "use"]) {
+      try {
+        return Class.from(data, { offset });
+      } catch {
+        continue;
+      }
     }
+    return undefined;
   });
 }
 

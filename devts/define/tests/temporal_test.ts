@@ -16,6 +16,8 @@ const zoned = Temporal.ZonedDateTime.from("2030-01-31T09:00[Europe/Berlin]");
 const VALUES = [
   HOUR,
   zoned,
+  // Its offset has seconds.
+  Temporal.ZonedDateTime.from("1900-01-01T00:00[Asia/Shanghai]"),
   zoned.toInstant().add({ nanoseconds: 1 }),
   zoned.toPlainDate().withCalendar("hebrew"),
   zoned.toPlainDateTime(),
