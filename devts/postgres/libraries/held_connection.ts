@@ -2,7 +2,12 @@
  * A connection of pg that a pool has lent. No ORM announces the start or the end of its transaction, so this reads
  * them from the statements. Until `once` runs on the connection, all statements pass.
  */
-import { isPromise, type Properties, propertiesOf } from "@devts/node/internal";
+import {
+  inThisContext,
+  isPromise,
+  type Properties,
+  propertiesOf,
+} from "@devts/node/internal";
 import { endingOf } from "./endings.ts";
 import { endedError, Gate } from "./gate.ts";
 import {
@@ -237,11 +242,13 @@ export class HeldConnection implements Lent {
       const result = this.#send(args);
       return isPromise(result) ? gate.handledAfterRollback(result) : result;
     }
+    // The driver would call it outside of the function of `once`.
+    const bound = inThisContext(callback);
     // Knex and Sequelize get their errors this way.
     return this.#send(
       args.with(-1, function (this: unknown, ...answer: unknown[]): unknown {
         gate.noteFailure(answer[0]);
-        return callback.apply(this, answer);
+        return bound.apply(this, answer);
       }),
     );
   }
