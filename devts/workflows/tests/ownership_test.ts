@@ -472,6 +472,53 @@ for (const cause of ["a timeout", "a cancel"]) {
   });
 }
 
+test("a timeout outlasts a failed compensation below it", async (shop) => {
+  const hotels = shop.flow(
+    "hotels",
+    (step) => saga(step, () => step.waitFor("confirmed"), shop.flaky("refund")),
+  );
+  const trips = shop.flow("trips", async (step) => {
+    await step.call("hotel", hotels, null, { timeout: 1_000 }).catch(() => {});
+    await step.waitFor("other hotel");
+  });
+  const orders = shop.flow(
+    "orders",
+    (step) =>
+      step.call("trip", trips, null, { timeout: 60_000 })
+        .catch(({ name }: Error) => name),
+  );
+  await shop.start(orders);
+  await shop.pass(10_000);
+  assertEquals(await shop.stateOf(orders), "failed");
+  shop.isDown = false;
+  await shop.ask(orders.retry("order"));
+  await shop.pass(60_000);
+  assertEquals((await shop.ask(orders.get("order")))?.result, "TimeoutError");
+});
+
+test("a compensation that fails while a cancel arrives fails its run, despite a finally", async (shop) => {
+  const orders = shop.flow(
+    "orders",
+    (step) =>
+      saga(
+        step,
+        () => step.do("ship", shop.flaky("ship")),
+        shop.flaky("refund", 5_000),
+      )
+        .finally(() => step.shielded.do("unlock", shop.effect("unlock"))),
+  );
+  await shop.start(orders);
+  await shop.ask(orders.cancel("order"));
+  await shop.pass(10_000);
+  const { state, error } = await shop.ask(orders.get("order")) ?? {};
+  assertEquals([state, error?.message], ["failed", "cannot refund"]);
+  await shop.ask(orders.cancel("order"));
+  assertEquals(
+    [await shop.stateOf(orders), shop.seen],
+    ["cancelled", ["unlock"]],
+  );
+});
+
 test("a parent that asks again does not repeat a failed compensation", async (shop) => {
   const hotels = shop.flow(
     "hotels",
@@ -513,6 +560,18 @@ test("the retry of a job keeps its delay on its way through the run", async (sho
   await shop.pass(50_000);
   assertEquals([await shop.stateOf(signups), shop.seen], ["running", []]);
   await shop.pass(20_000);
+  assertEquals([await shop.stateOf(signups), shop.seen], ["done", ["mail"]]);
+});
+
+test("the retry of a run does not wait for the backoff of its cancelled job", async (shop) => {
+  const options = { attempts: 2, backoff: HOUR };
+  const mails = shop.queue("mails", shop.flaky("mail"), options);
+  const signups = shop.flow("signups", (step) => step.call("mail", mails, 1));
+  await shop.start(signups);
+  const { steps = [] } = await shop.ask(signups.get("order")) ?? {};
+  assert(await shop.ask(mails.cancel(steps[0]?.child?.id ?? "")));
+  shop.isDown = false;
+  await shop.ask(signups.retry("order"));
   assertEquals([await shop.stateOf(signups), shop.seen], ["done", ["mail"]]);
 });
 
