@@ -1,10 +1,20 @@
 /** The messages that consumers have given up. They are copies, so that retention can continue. */
 import type { DeadTask } from "../messages.ts";
-import { DEAD, type HeadStore, numberOf, padded, prefixOf } from "./rows.ts";
+import {
+  DEAD,
+  type HeadStore,
+  numberOf,
+  padded,
+  prefixOf,
+  ROUNDS,
+} from "./rows.ts";
 
 /** Limits of the dead letters of a consumer, and the size of those of all consumers, in bytes. A failover loads them. */
 const MAX = { count: 10_000, bytes: 8 * 2 ** 20 };
 const MAX_TOTAL = 16 * 2 ** 20;
+
+/** The messages before a position, except those of an earlier range, have last run in this round. */
+type Range = readonly [end: number, round: number];
 
 /** The dead letters of one consumer. */
 export class DeadLetters {
@@ -13,12 +23,14 @@ export class DeadLetters {
   readonly #store: HeadStore;
   readonly #prefix: string;
   readonly #total: { bytes: number };
+  readonly #roundsRow: string;
 
   /** All consumers of a topic share `total`. */
   constructor(store: HeadStore, consumer: string, total: { bytes: number }) {
     this.#store = store;
     this.#prefix = prefixOf(DEAD, consumer);
     this.#total = total;
+    this.#roundsRow = ROUNDS + consumer;
     for (const row of store.names(this.#prefix, {})) this.#count(row, 1);
   }
 
@@ -68,6 +80,25 @@ export class DeadLetters {
     const row = this.#prefix + padded(position);
     this.#count(row, -1);
     this.#store.delete(row);
+  }
+
+  /** Returns the round in which a message has run, if a seek has ended that, and has not repeated the message. */
+  roundOf(position: number): number | undefined {
+    return this.#ranges.find(([end]) => position < end)?.[1];
+  }
+
+  /** Notes that a seek to a position ends a round. The messages at `skipped` may still become dead letters. */
+  endRound(round: number, position: number, skipped: readonly number[]): void {
+    const earlier = [...this.positions(), ...skipped];
+    const needed = new Set(earlier.map((one) => this.roundOf(one)));
+    const kept = this.#ranges.filter(([, one]) => needed.has(one))
+      .map(([end, one]) => [Math.min(end, position), one]);
+    if (position === 0) this.#store.delete(this.#roundsRow);
+    else this.#store.set(this.#roundsRow, [...kept, [position, round]]);
+  }
+
+  get #ranges(): readonly Range[] {
+    return this.#store.get<readonly Range[]>(this.#roundsRow) ?? [];
   }
 
   #sizeOf(row: string): number {

@@ -18,6 +18,7 @@
  * | `tries/NAME/POSITION` | the attempts of an open message                | `group_rows.ts`    |
  * | `parked/NAME/KEY`     | the skipped messages of a blocked key          | `group_rows.ts`    |
  * | `dead/NAME/POSITION`  | a dead letter                                  | `dead_letters.ts`  |
+ * | `rounds/NAME`         | the rounds of dead letters from before a seek  | `dead_letters.ts`  |
  * | `past/NAME`           | the messages that it had handled at a rebuild  | `past.ts`          |
  * | `skipped/NAME/POS`    | a message that a seek has skipped half-way     | `skipped.ts`       |
  */
@@ -38,6 +39,7 @@ export const REMOVED = "removed";
 export const TRIES = "tries/";
 export const PARKED = "parked/";
 export const DEAD = "dead/";
+export const ROUNDS = "rounds/";
 export const PAST = "past/";
 export const SKIPPED = "skipped/";
 
