@@ -50,8 +50,8 @@ function endingBy([first, second, third]: readonly string[]): Ending | null {
   return second === "to" || third === "to" ? null : "rollback";
 }
 
-/** Yields the words of each statement, in lower case. */
-function* statementsIn(text: string): Generator<string[]> {
+/** Yields the words of each statement, in lower case unless they are in double quotes. */
+export function* statementsIn(text: string): Generator<string[]> {
   const tokens = new RegExp(TOKEN);
   let words: string[] = [];
   for (let match; (match = tokens.exec(text));) {
@@ -64,7 +64,8 @@ function* statementsIn(text: string): Generator<string[]> {
     } else if (token.startsWith("$")) {
       const end = text.indexOf(token, tokens.lastIndex);
       tokens.lastIndex = end < 0 ? text.length : end + token.length;
-    } else if (!/^(?:--|e?'|")/i.test(token)) words.push(token.toLowerCase());
+    } else if (token.startsWith('"')) words.push(token);
+    else if (!/^(?:--|e?')/i.test(token)) words.push(token.toLowerCase());
   }
   if (words.length > 0) yield words;
 }

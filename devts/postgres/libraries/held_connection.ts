@@ -196,6 +196,7 @@ export class HeldConnection implements Lent {
     const isOutside = this.#body === "running" && !this.#isDeferred &&
       this.#status === "I";
     const ending = isOutside ? "other" : endingOf(text);
+    gate.savepoints.note(text);
     if (gate.admit(ending)) return this.#sendAdmitted(args);
     // A cursor or a stream has no promise that could reject.
     if (has(config, "submit")) throw gate.refusal();

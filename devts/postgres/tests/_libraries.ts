@@ -75,11 +75,12 @@ export function connected<D>(
     tx: TransactionOf<D>,
     work: (inner: TransactionOf<D>) => Promise<unknown>,
   ): Promise<unknown> => {
-    await run(tx, "savepoint own");
+    const name = `"${crypto.randomUUID()}"`;
+    await run(tx, `savepoint ${name}`);
     try {
       return await work(tx);
     } catch (error) {
-      await run(tx, "rollback to own");
+      await run(tx, `rollback to ${name}`);
       throw error;
     }
   },

@@ -31,6 +31,9 @@ interface Admin {
   query(text: string): Promise<{ rows: Record<string, unknown>[] }>;
 }
 
+/** Publishes an empty job with an id. */
+type Mark = (id: string) => void;
+
 /** A call of `once`, in a job with one attempt. */
 export interface Call {
   readonly result: Promise<unknown>;
@@ -63,7 +66,7 @@ export class Trial {
   readonly #admin: Admin;
   readonly #queue;
   readonly #handlers:
-    ((once: Once, signal: AbortSignal) => Promise<unknown>)[] = [];
+    ((once: Once, signal: AbortSignal, mark: Mark) => Promise<unknown>)[] = [];
   #library: Connected;
 
   private constructor(
@@ -91,8 +94,9 @@ export class Trial {
       "calls",
       jobs<number>({ attempts: 1, lease: 500_000 }),
     );
-    this.#queue.work(async (index, { once, signal }) => {
-      await this.#handlers[index]?.(once, signal).catch(() => {});
+    this.#queue.work(async (index, { once, signal, publish }) => {
+      const mark: Mark = (id) => void publish(this.#queue, -1, { id });
+      await this.#handlers[index]?.(once, signal, mark).catch(() => {});
     }, { concurrency: 100 });
   }
 
@@ -161,6 +165,11 @@ export class Trial {
     )).length;
   }
 
+  /** Resolves to true if the job of a {@linkcode Mark} has arrived. */
+  async hasMark(id: string): Promise<boolean> {
+    return await this.#queue.get(id) !== null;
+  }
+
   /** Resolves once some backends sleep. */
   sleeping(count = 1): Promise<void> {
     return until(async () =>
@@ -179,13 +188,13 @@ export class Trial {
   }
 
   /** Runs a handler that calls `once` with any database. After a conflict, the result is that of its next run. */
-  job(handler: (once: Once) => unknown, runTimeout?: number): Call {
+  job(handler: (once: Once, mark: Mark) => unknown, runTimeout?: number): Call {
     const { promise: result, resolve } = Promise.withResolvers<unknown>();
     let signal: AbortSignal | undefined;
-    const count = this.#handlers.push(async (once, given) => {
+    const count = this.#handlers.push(async (once, given, mark) => {
       if (!signal) this.unstarted--;
       signal = given;
-      const run = Promise.try(handler, once);
+      const run = Promise.try(handler, once, mark);
       if (await run.then(() => null, (error) => error) instanceof RetryLater) {
         return;
       }

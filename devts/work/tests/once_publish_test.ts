@@ -729,6 +729,38 @@ const RULES: Readonly<Record<string, Rule>> = {
       ],
     },
 
+  "a dead letter keeps its receipt through seeks that repeat only later messages":
+    {
+      async check(shop) {
+        const { node, parts, pool } = shop;
+        const notes = new Notes(node);
+        const sales = node.use("sales", parts.topic<string>(TOPIC));
+        let isDown = true;
+        sales.consume("sell", async (item, context) => {
+          await context.once(pool, async (tx) => {
+            await shop.sell(tx, item);
+            notes.add(context, item);
+          });
+          if (isDown && item !== "c") throw new PermanentError("down");
+        });
+        const consumer = sales.consumer("sell");
+        await sales.publishMany([..."abc"].map((data) => ({ data })));
+        for (
+          const [position, sold] of [[1, "a b c"], [2, "a b b c c"]] as const
+        ) {
+          await until(async () => await shop.sold() === sold);
+          await assertRejects(() => consumer.caughtUp());
+          await consumer.seek(position, { repeat: true });
+        }
+        await notes.are("a b b c c c");
+        isDown = false;
+        assertEquals(await consumer.retry(), 2);
+        await consumer.caughtUp();
+        assertEquals(await shop.sold(), "a b b c c c");
+      },
+      faults: [["own === undefined", "true", "topic", "group.ts"]],
+    },
+
   "in a muted transaction, no function adds a row": {
     async check({ pool, schema, name }) {
       const rows = [{ id: "a", bytes: "", options: {} }];
