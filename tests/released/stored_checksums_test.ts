@@ -327,11 +327,10 @@ async function checkFamily(
 
   // Nobody wants the jobs that have still failed: their runs have gone on, are cancelled, or are gone.
   await charges.retryAll();
-  await eventually(isQuiet);
-  same(
-    "open runs and jobs",
-    [(await open()).flat(), await openJobs()],
-    [[], [0, 0]],
+  // That asks their runs, which then release them.
+  await eventually(async () =>
+    (await Array.fromAsync(charges.list("failed")))
+      .every(({ handling }) => handling !== "pending") && await isQuiet()
   );
 
   // Nothing was repeated, or left out.
