@@ -9,7 +9,7 @@ export class Savepoints {
   /** The latest one is last, and hides earlier ones with its name. */
   readonly #open: { readonly name: string; undo(): void }[] = [];
 
-  /** Notes a text that the function sends. */
+  /** Notes the SQL that the function sends. */
   note(text: string): void {
     if (!this.onBegin || !KEYWORD.test(text)) return;
     for (const words of statementsIn(text)) {
