@@ -195,8 +195,7 @@ export class HeldConnection implements Lent {
     // The text of a prepared statement can be missing, and settings can change its meaning.
     const isOutside = this.#body === "running" && !this.#isDeferred &&
       this.#status === "I";
-    const ending = isOutside ? "other" : endingOf(text);
-    gate.savepoints.note(text);
+    const ending = isOutside ? "other" : gate.examine(text);
     if (gate.admit(ending)) return this.#sendAdmitted(args);
     // A cursor or a stream has no promise that could reject.
     if (has(config, "submit")) throw gate.refusal();

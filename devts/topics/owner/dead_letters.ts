@@ -82,6 +82,12 @@ export class DeadLetters {
     this.#store.delete(row);
   }
 
+  /** Deletes all, with their rounds. */
+  clear(): void {
+    for (const position of this.positions()) this.delete(position);
+    this.#store.delete(this.#roundsRow);
+  }
+
   /** Returns the round in which a message has run, if a seek has ended that, and has not repeated the message. */
   roundOf(position: number): number | undefined {
     return this.#ranges.find(([end]) => position < end)?.[1];
