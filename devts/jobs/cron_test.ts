@@ -63,6 +63,8 @@ Deno.test("an hourly schedule runs each hour, in each syntax", () => {
     "0 * * * *",
     "@hourly",
     "0 0-23 * * *",
+    "00 00-23 * * *",
+    "00 00/1 * * *",
     "0 0 0/1 * * ?",
     "cron(0 0/1 * * ? *)",
   ]) {
