@@ -297,3 +297,18 @@ Deno.test("data that a schema refuses fails only its step, unlike a wrong schema
   assertEquals(await run(-1), "TypeError");
   await assertRejects(() => run(2), Error, "its own output");
 });
+
+Deno.test("add refuses data that its schema would refuse once it is stored", async () => {
+  await using node = newNode();
+  const user = z.object({ id: z.string(), note: z.unknown() });
+  const schema = z.union([user, z.object({ email: z.string() })]);
+  const app = mount(node, {
+    either: define.jobs("either", () => {}, { schema }),
+    plain: define.jobs("plain", () => {}, { schema: user }),
+  });
+  await node.start();
+  const data = { id: "ada", note: undefined };
+  await assertRejects(() => app.either.add(data), TypeError, "stored form");
+  await app.either.result(await app.either.add({ ...data, note: null }));
+  await app.plain.result(await app.plain.add(data));
+});

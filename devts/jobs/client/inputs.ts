@@ -107,7 +107,7 @@ export class Inputs {
     return bytes;
   }
 
-  /** Stored data comes back as input, at the worker and from an editor. A conversion would then apply twice. */
+  /** Stored data comes back as input, at the worker and from an editor. A conversion would then apply twice, and a refusal come too late. */
   #checkStable(
     what: string,
     schema: StandardSchema,
@@ -116,13 +116,23 @@ export class Inputs {
   ): void {
     const why =
       `${what}its schema must accept its own output unchanged, so transform the data in the handler`;
+    let isStable: boolean;
     try {
       const again = this.#payloads.encode(parsed(schema, output), "its data");
-      if (isSameBytes(bytes, again)) return;
+      isStable = isSameBytes(bytes, again);
     } catch (error) {
       throw new TypeError(`${why}: ${reasonOf(error)}`);
     }
-    throw new TypeError(why);
+    if (!isStable) throw new TypeError(why);
+    try {
+      parseStored(schema, this.#payloads.decode(bytes), true);
+    } catch (error) {
+      throw new TypeError(
+        `${what}its schema refuses the stored form of its data, which lacks each property that is undefined, and may have a Uint8Array for a Buffer: ${
+          reasonOf(error)
+        }`,
+      );
+    }
   }
 
   /** @throws {TypeError} If the group of a job is malformed, or the job would escape the rate of its tenant. */
