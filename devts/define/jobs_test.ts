@@ -312,3 +312,18 @@ Deno.test("add refuses data that its schema would refuse once it is stored", asy
   await app.either.result(await app.either.add({ ...data, note: null }));
   await app.plain.result(await app.plain.add(data));
 });
+
+Deno.test("a fair queue of onFailed gets a failure whose key is no valid group", async () => {
+  using clock = testClock();
+  await using node = newNode();
+  const keys: string[] = [];
+  const cleanup = define.jobs("cleanup", ({ key }: FailedJob) => {
+    keys.push(key);
+  }, { fair: true });
+  const imports = define.jobs("imports", fail, { onFailed: () => cleanup });
+  const app = mount(node, { imports, cleanup });
+  await node.start();
+  await app.imports.add("a.csv", { key: "acme\0orders" });
+  await clock.advance(1_000);
+  assertEquals(keys, ["acme\0orders"]);
+});

@@ -26,7 +26,9 @@ export function onFailedOf(
   target: FailureQueue,
 ): OnFailed {
   return (id, job) => {
-    const group = (target.isFair ? tenantOf(job) : job.group) || undefined;
+    const tenant = target.isFair ? tenantOf(job) : job.group;
+    // Unlike a group, a key may contain U+0000.
+    const group = tenant?.replaceAll("\0", "\ufffd") || undefined;
     const key = target.needsKey ? group : undefined;
     // A retry by hand changes the number, and a restore does not. So only the first leads to a job with another identity.
     // A step that adds its job again may get the same number, but has another token.
