@@ -377,6 +377,31 @@ testRule("such an owner follows the newest worker", ownOnWebServers, {
   fault: "false",
 });
 
+testRule(
+  "so does one that uses jobs(), until it has a worker",
+  async (create) => {
+    const scene = new Scene(create);
+    const web = await scene.start({}, false, false);
+    const old = await scene.deploy("ax", true);
+    await scene.clock.pass(2.5 * MINUTE);
+    assertEquals(await scene.names(web), "ax");
+    await old.close();
+    const next = await scene.deploy("a", true);
+    await scene.clock.pass(MINUTE);
+    assertEquals(await scene.names(web), "a");
+    await scene.assertEachMinute(web, "a");
+    await next.close();
+    web.queue.work(() => {})[Symbol.asyncDispose]();
+    await scene.clock.settle(web.queue.unschedule("a"));
+    assertEquals(await scene.names(web), "");
+  },
+  {
+    file: "queue.ts",
+    code: "own !== undefined && !own.hasWorked",
+    fault: "Boolean(own?.declared && !own.hasWorked)",
+  },
+);
+
 async function fillUp(create: typeof jobsWith): Promise<void> {
   const scene = new Scene(create);
   const { settle, pass } = {
