@@ -168,7 +168,11 @@ const COMMANDS: Readonly<Record<string, (...args: string[]) => unknown>> = {
   given: (state, ...ids) =>
     Promise.all(ids.map(async (id) => {
       while ((await gifts.get(id))?.state !== state) await sleep(200);
-      return (await accounts.get(id).entries()).join();
+      const entries = (): Promise<string[]> => accounts.get(id).entries();
+      if (state !== "done") return (await entries()).join();
+      // What the job publishes is independent of the run, so it can arrive last.
+      while (!(await entries()).includes("print")) await sleep(200);
+      return (await entries()).toSorted().join();
     })),
   // The test names a state.
   parcels: async (state) =>

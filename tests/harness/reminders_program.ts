@@ -1,4 +1,4 @@
-/** A server whose workflow needs the rules of `workflow()`. It prints its address, and drains at the end of its input. */
+/** A server that uses `workflow()`. It prints its address, and drains at the end of its input. */
 import { createNode } from "@devts/devts";
 import { sqlite } from "@devts/devts/storage/sqlite";
 import { workflow } from "@devts/devts/workflows";
@@ -23,7 +23,7 @@ node.use(
         await step.waitFor("reminded");
       }
     } catch {
-      await step.waitFor("refunded");
+      await step.shielded.waitFor("refunded");
       return await step.do("go on", () => "went on");
     }
   }),

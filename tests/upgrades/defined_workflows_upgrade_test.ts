@@ -132,15 +132,14 @@ Deno.test("runs move between a definition and workflow()", async () => {
     assertEquals(await finish(flow, "plain", "reminded"), "paid");
     assertEquals(await finish(flow, "old paid", "reminded"), "paid");
     await cancel(flow, "old");
-    assertEquals(await finish(flow, "old", "refunded"), "went on");
+    assertEquals(await finish(flow, "old", "refunded"), "cancelled");
     await startPaid(flow, "new paid");
     await cancel(flow, "rolled back");
     await flow.start("new", { id: "new" });
   });
   await onProgram(file, async (flow) => {
     assertEquals(await finish(flow, "new paid", "reminded"), "paid");
-    // This code does not shield its compensation, so the cancel must not last here.
-    assertEquals(await finish(flow, "rolled back", "refunded"), "went on");
+    assertEquals(await finish(flow, "rolled back", "refunded"), "cancelled");
     await cancel(flow, "new");
   });
   await onDefinition(file, async (flow) => {
