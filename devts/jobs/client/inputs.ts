@@ -48,7 +48,7 @@ export class Inputs {
       throw new InvalidData(`${what}its data is invalid: ${reasonOf(error)}`);
     }
     const bytes = this.#encode(what, data);
-    if (schema) this.#checkStable(what, schema, data, bytes);
+    if (schema) this.#checkStable(what, schema, bytes);
     return bytes;
   }
 
@@ -108,31 +108,21 @@ export class Inputs {
   }
 
   /** Stored data comes back as input, at the worker and from an editor. A conversion would then apply twice, and a refusal come too late. */
-  #checkStable(
-    what: string,
-    schema: StandardSchema,
-    output: unknown,
-    bytes: Uint8Array,
-  ): void {
+  #checkStable(what: string, schema: StandardSchema, bytes: Uint8Array): void {
     const why =
       `${what}its schema must accept its own output unchanged, so transform the data in the handler`;
-    let isStable: boolean;
     try {
-      const again = this.#payloads.encode(parsed(schema, output), "its data");
-      isStable = isSameBytes(bytes, again);
-    } catch (error) {
-      throw new TypeError(`${why}: ${reasonOf(error)}`);
-    }
-    if (!isStable) throw new TypeError(why);
-    try {
-      parseStored(schema, this.#payloads.decode(bytes), true);
+      const stored = this.#payloads.decode(bytes.slice());
+      const again = parseStored(schema, stored, true);
+      if (isSameBytes(bytes, this.#payloads.encode(again, "its data"))) return;
     } catch (error) {
       throw new TypeError(
-        `${what}its schema refuses the stored form of its data, which lacks each property that is undefined, and may have a Uint8Array for a Buffer: ${
+        `${why}. Its stored form lacks each property that is undefined: ${
           reasonOf(error)
         }`,
       );
     }
+    throw new TypeError(why);
   }
 
   /** @throws {TypeError} If the group of a job is malformed, or the job would escape the rate of its tenant. */
@@ -140,7 +130,7 @@ export class Inputs {
     checkGroup(what, group);
     if (key || group === undefined || !needsKey(this.#rules)) return;
     throw new TypeError(
-      `${what}\`ratePerKey\` cannot limit a job that has only a \`group\`: give the job a \`key\`, or the queue \`ratePerGroup\``,
+      `${what}\`ratePerKey\` cannot limit a job that has only a \`group\`: give the queue \`ratePerGroup\`, or add the job with a \`key\``,
     );
   }
 
