@@ -26,6 +26,8 @@ export class Interest {
   /** The turn in which its last race was decided. */
   lostIn = Infinity;
   state: "pending" | "resolved" | "rejected" = "pending";
+  /** `true` if the promise is of another class, and so does not report its uses. */
+  isSilent = false;
   readonly #number = ++watched;
   /** The number of the newest promise at the last use of this one outside of a race; 0 without such a use. */
   #awaitedAt = 0;
@@ -55,6 +57,11 @@ export class Interest {
   /** `true` if any code has awaited it, or passed it to a race. */
   get wasUsed(): boolean {
     return this.#awaitedAt > 0 || this.#wasRaced;
+  }
+
+  /** `false` only if it is certain that no code would see it settle. */
+  get mayBeUsed(): boolean {
+    return this.wasUsed || this.isSilent;
   }
 
   /** Returns true if the function has set a newer promise aside unused, and has then awaited this one. */
@@ -132,6 +139,7 @@ export function watch(promise: Promise<unknown>, isStep: boolean): Interest {
   if (Reflect.getPrototypeOf(promise) === base) {
     Reflect.setPrototypeOf(promise, WatchedPromise.prototype);
   }
+  interest.isSilent = !reportsUses(promise);
   return interest;
 }
 

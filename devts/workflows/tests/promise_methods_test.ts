@@ -62,3 +62,20 @@ Deno.test("a run fails if a method is frozen later, and the others are restored"
   await assertRejects(() => flow.result(id), Error, "are frozen");
   assertEquals([Promise.all, lab.seen], [all, []]);
 });
+
+Deno.test("a function handles a failure also if a library has replaced Promise since", async () => {
+  const Native = Promise;
+  Reflect.set(globalThis, "Promise", class<T> extends Native<T> {});
+  using _restored = {
+    [Symbol.dispose]: () => void Reflect.set(globalThis, "Promise", Native),
+  };
+  await using lab = new Lab();
+  const flow = await lab.deploy(async (step) => {
+    try {
+      await step.do("optional", () => Promise.reject(new Error("no")));
+    } catch {
+      return "skipped";
+    }
+  }, { attempts: 1 });
+  assertEquals(await flow.result(await flow.start()), "skipped");
+});
