@@ -19,8 +19,6 @@ let uses = 0;
 export class Interest {
   /** Is called each time that the function uses the promise, before that takes effect. */
   onUse: (() => void) | null = null;
-  /** Are called at its next use. */
-  onRevival: (() => void)[] | null = null;
   /** Of a step: the wrapper that seems to await it. */
   wrapper: Interest | undefined;
   /** The turn in which its last race was decided. */
@@ -28,11 +26,14 @@ export class Interest {
   state: "pending" | "resolved" | "rejected" = "pending";
   /** `true` if the promise is of another class, and so does not report its uses. */
   isSilent = false;
+  /** The `Promise.all` that is its only use. */
+  onlyIn: Interest | undefined;
   readonly #number = ++watched;
   /** The number of the newest promise at the last use of this one outside of a race; 0 without such a use. */
   #awaitedAt = 0;
   #wasRaced = false;
   #openRaces = 0;
+  #atNextUse: (() => void)[] | null = null;
   readonly isStep: boolean;
 
   constructor(isStep: boolean) {
@@ -61,7 +62,11 @@ export class Interest {
 
   /** `false` only if it is certain that no code would see it settle. */
   get mayBeUsed(): boolean {
-    return this.wasUsed || this.isSilent;
+    return this.isSilent || (this.onlyIn?.mayBeUsed ?? this.wasUsed);
+  }
+
+  atNextUse(callback: () => void): void {
+    (this.#atNextUse ??= []).push(callback);
   }
 
   /** Returns true if the function has set a newer promise aside unused, and has then awaited this one. */
@@ -70,7 +75,9 @@ export class Interest {
     return isUnused && this.#awaitedAt >= newer.#number;
   }
 
-  use(isRace: boolean): void {
+  /** `all` is the `Promise.all` that uses it. */
+  use(isRace: boolean, all?: Interest): void {
+    this.onlyIn = this.wasUsed ? undefined : all;
     // Further code awaits it, beside the wrapper.
     if (this.#awaitedAt > 0) this.wrapper = undefined;
     if (isRace) this.#openRaces++;
@@ -78,8 +85,8 @@ export class Interest {
     this.#wasRaced ||= isRace;
     uses++;
     this.onUse?.();
-    for (const revive of this.onRevival ?? []) revive();
-    this.onRevival = null;
+    for (const callback of this.#atNextUse ?? []) callback();
+    this.#atNextUse = null;
   }
 
   leaveRace(turn: number): void {

@@ -162,7 +162,7 @@ export class Swallowed {
         this.#suspect(one);
         chain.push(one);
       }
-      (loser.onRevival ??= []).push(() => {
+      loser.atNextUse(() => {
         for (const one of chain) this.#suspects.get(one.name)?.delete(one);
       });
     }
