@@ -1,5 +1,6 @@
 /** The messages that consumers have given up. They are copies, so that retention can continue. */
 import type { DeadTask } from "../messages.ts";
+import type { PastRound } from "./past.ts";
 import {
   DEAD,
   type HeadStore,
@@ -91,6 +92,14 @@ export class DeadLetters {
   /** Returns the round in which a message has run, if a seek has ended that, and has not repeated the message. */
   roundOf(position: number): number | undefined {
     return this.#ranges.find(([end]) => position < end)?.[1];
+  }
+
+  /** Returns what a rebuild must remember of those rounds. The messages at `unfinished` may have receipts there. */
+  pastRounds(unfinished: readonly number[]): PastRound[] {
+    return this.#ranges.flatMap(([next, round]) => {
+      const open = unfinished.filter((position) => position < next);
+      return open.length > 0 ? [{ round, next, open, parked: [] }] : [];
+    });
   }
 
   /** Notes that a seek to a position ends a round. The messages at `skipped` may still become dead letters. */

@@ -761,6 +761,34 @@ const RULES: Readonly<Record<string, Rule>> = {
       faults: [["own === undefined", "true", "topic", "group.ts"]],
     },
 
+  "a rebuild finds the receipt that a dead letter has kept through a seek": {
+    async check(shop) {
+      const notes = new Notes(shop.node);
+      const sales = shop.node.use("sales", shop.parts.topic<string>(TOPIC));
+      let isDown = true;
+      sales.consume("sell", async (item, context) => {
+        await context.once(shop.pool, async (tx) => {
+          await shop.sell(tx, item);
+          notes.add(context, `in-${item}`);
+        });
+        if (isDown) throw new PermanentError("down");
+        notes.add(context, `out-${item}`);
+      });
+      const consumer = sales.consumer("sell");
+      await sales.publish("a");
+      await assertRejects(() => consumer.caughtUp());
+      await consumer.seek(1, { repeat: true });
+      isDown = false;
+      await rebuild(shop, sales);
+      await consumer.caughtUp();
+      await sales.publish("b");
+      await until(async () => (await notes.journal.notes()).includes("in-b"));
+      await notes.are("in-a in-b out-a out-b");
+      assertEquals(await shop.sold(), "a b");
+    },
+    faults: [["past?.add(kept);", "{}", "topic", "consumers.ts"]],
+  },
+
   "in a muted transaction, no function adds a row": {
     async check({ pool, schema, name }) {
       const rows = [{ id: "a", bytes: "", options: {} }];
