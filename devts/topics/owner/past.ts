@@ -2,7 +2,7 @@
  * A rebuild handles messages again for the sake of their SQL. What their handlers have published must not repeat, so
  * the consumer remembers how far it had come. That is its **past**, which it forgets once it has caught up with it.
  */
-import type { Task, Verdict } from "../messages.ts";
+import type { Earlier, Task } from "../messages.ts";
 import { type HeadStore, PAST } from "./rows.ts";
 
 /** Maximum number of rounds in a past. Above it, the one that had come least far is dropped. */
@@ -46,6 +46,19 @@ export class Past {
     this.#load();
   }
 
+  /** Forgets the messages that a seek repeats. An earlier one may still run again, as a dead letter. */
+  keepBefore(position: number): void {
+    if (position === 0 || this.end === 0) return this.delete();
+    this.#store.set(
+      this.#row,
+      this.#stored.map((one) => ({
+        ...one,
+        next: Math.min(one.next, position),
+      })),
+    );
+    this.#load();
+  }
+
   delete(): void {
     this.#store.delete(this.#row);
     this.#rounds = [];
@@ -54,7 +67,7 @@ export class Past {
   /** Returns what earlier rounds have published for a message; nothing if none has seen it. */
   verdictOf(
     { position, record }: Pick<Task, "position" | "record">,
-  ): Verdict | undefined {
+  ): Earlier | undefined {
     const seen = this.#rounds.filter(({ next }) => position < next);
     if (seen.length === 0) return undefined;
     const wasOpen = seen.every(({ open, parked }) =>

@@ -789,6 +789,43 @@ const RULES: Readonly<Record<string, Rule>> = {
     faults: [["past?.add(kept);", "{}", "topic", "consumers.ts"]],
   },
 
+  "a dead letter of a rebuild stays muted through a seek that repeats only later messages":
+    {
+      async check(shop) {
+        const notes = new Notes(shop.node);
+        const sales = shop.node.use("sales", shop.parts.topic<string>(TOPIC));
+        let isDown = false;
+        sales.consume("sell", async (item, context) => {
+          if (isDown && item === "a") throw new PermanentError("down");
+          await context.once(shop.pool, async (tx) => {
+            await shop.sell(tx, item);
+            notes.add(context, `in-${item}`);
+          });
+          notes.add(context, `out-${item}`);
+        });
+        const consumer = sales.consumer("sell");
+        await sales.publishMany([{ data: "a" }, { data: "b" }]);
+        await consumer.caughtUp();
+        isDown = true;
+        await rebuild(shop, sales);
+        await assertRejects(() => consumer.caughtUp());
+        await consumer.seek(1, { repeat: true });
+        isDown = false;
+        assertEquals(await consumer.retry(), 1);
+        await consumer.caughtUp();
+        await sales.publish("c");
+        await until(async () => (await notes.journal.notes()).includes("in-c"));
+        await notes.are("in-a in-b in-b in-c out-a out-b out-b out-c");
+        assertEquals([await shop.sold(), await pastRows(shop)], ["a b b c", 0]);
+      },
+      faults: [[
+        "past?.keepBefore(position);",
+        "past?.delete();",
+        "topic",
+        "consumers.ts",
+      ]],
+    },
+
   "in a muted transaction, no function adds a row": {
     async check({ pool, schema, name }) {
       const rows = [{ id: "a", bytes: "", options: {} }];
