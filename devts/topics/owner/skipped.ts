@@ -84,6 +84,8 @@ export class Skipped {
     if (!commits.every((commit) => rely?.(commit) ?? true)) return;
     const finished = new Set(done.filter(isSkipped));
     for (const [positions, items] of published) {
+      // Its handler has published only inside `once`, so nothing is missing.
+      if (items.length === 0) continue;
       // The rest of its batch runs again, and may publish the same.
       if (positions.every((at) => finished.has(at))) post(items);
       else for (const at of positions) finished.delete(at);

@@ -826,6 +826,42 @@ const RULES: Readonly<Record<string, Rule>> = {
       ]],
     },
 
+  "a batch that has published only inside once is finished, even if a seek skips half of it":
+    {
+      async check(shop) {
+        const notes = new Notes(shop.node);
+        const sales = shop.node.use("sales", shop.parts.topic<string>(TOPIC));
+        const moved = shop.gate();
+        let count = 0;
+        await sales.publishMany([{ data: "a" }, { data: "b" }]);
+        sales.consumeBatches("sell", async (_, context) => {
+          await context.once(shop.pool, async (tx, unseen) => {
+            for (const { data } of unseen) {
+              await shop.sell(tx, data);
+              notes.add(context, data);
+            }
+          });
+          count++;
+          await moved.passed;
+        });
+        const consumer = sales.consumer("sell");
+        await eventually(() => count === 1);
+        await consumer.seek(1);
+        moved.open();
+        await resolved(shop);
+        assertEquals(await Array.fromAsync(consumer.failed()), []);
+        await consumer.caughtUp();
+        await notes.are("a b");
+        assertEquals(await shop.sold(), "a b");
+      },
+      faults: [[
+        "if (items.length === 0) continue;",
+        "",
+        "topic",
+        "skipped.ts",
+      ]],
+    },
+
   "in a muted transaction, no function adds a row": {
     async check({ pool, schema, name }) {
       const rows = [{ id: "a", bytes: "", options: {} }];
