@@ -373,7 +373,7 @@ testRule("an owner without workers ends no schedule", ownOnWebServers, {
 });
 testRule("such an owner follows the newest worker", ownOnWebServers, {
   file: "schedule.ts",
-  code: "isLive && known.since > since",
+  code: "isLive(known, now) && known.since > since",
   fault: "false",
 });
 
@@ -399,6 +399,27 @@ testRule(
     file: "queue.ts",
     code: "own !== undefined && !own.hasWorked",
     fault: "Boolean(own?.declared && !own.hasWorked)",
+  },
+);
+
+testRule(
+  "or until the workers have gone back to jobs()",
+  async (create) => {
+    const scene = new Scene(create);
+    const web = await scene.start({}, false, false);
+    const declaring = await scene.deploy("a", true);
+    await scene.clock.pass(MINUTE);
+    await declaring.close();
+    const { queue } = await scene.start({}, true, true);
+    await scene.clock.pass(3 * MINUTE);
+    assertEquals(await scene.names(web), "a");
+    await scene.clock.settle(queue.unschedule("a"));
+    assertEquals(await scene.names(web), "");
+  },
+  {
+    file: "schedule.ts",
+    code: "!hasWorked && isLive(known, now)",
+    fault: "!hasWorked",
   },
 );
 
