@@ -308,7 +308,11 @@ Deno.test("add refuses data that its schema would refuse once it is stored", asy
   });
   await node.start();
   const data = { id: "ada", note: undefined };
-  await assertRejects(() => app.either.add(data), TypeError, "stored form");
+  await assertRejects(
+    () => app.either.add(data),
+    TypeError,
+    "make it optional",
+  );
   await app.either.result(await app.either.add({ ...data, note: null }));
   await app.plain.result(await app.plain.add(data));
 });

@@ -117,9 +117,9 @@ export class Inputs {
       if (isSameBytes(bytes, this.#payloads.encode(again, "its data"))) return;
     } catch (error) {
       throw new TypeError(
-        `${why}. Its stored form lacks each property that is undefined: ${
+        `${why}: ${
           reasonOf(error)
-        }`,
+        }. If a property is undefined, make it optional, as it is not stored`,
       );
     }
     throw new TypeError(why);
