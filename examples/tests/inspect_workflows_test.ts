@@ -23,10 +23,11 @@ Deno.test({
   await using worker = createNode({ ...options, storage: memoryStorage() });
   await using web = createNode(options);
   let isFixed = false;
+  let calls = 0;
   const orders = worker.use(
     "orders",
     workflow(async (step, input: string) => {
-      const name = input === "changes" ? `${Date.now()}` : "<b>mail</b>";
+      const name = input === "changes" ? `name ${calls++}` : "<b>mail</b>";
       await step.do(name, () => "a secret result");
       await step.waitFor("paid", { timeout: 3 * 86_400_000 });
       step.progress("<u>packed</u>");
