@@ -149,6 +149,13 @@ class Person {
     await this.#until(`!document.querySelector("[role$=dialog]")`);
   }
 
+  /** Waits until the JSON editors of the open dialog have filled its form, which ignores a click until then. */
+  seesEditors(count: number): Promise<void> {
+    return this.#until(
+      `[...document.querySelectorAll("[role$=dialog] input")].filter(({ value }) => value.startsWith("{")).length === ${count}`,
+    );
+  }
+
   /** Replaces the content of a JSON editor in the open dialog. */
   async types(value: unknown, at = 0): Promise<void> {
     const text = JSON.stringify(JSON.stringify(value));
@@ -240,7 +247,7 @@ Deno.test({
     await has("done", 1);
     await person.opens("/queue/mails/bob", "no such address: bob");
     await person.clicksOnJob(1, 4);
-    await person.sees("Job options");
+    await person.seesEditors(2);
     await person.submits("Duplicate");
     await has("failed", 3);
     await person.clicksOnJob(3, 4);
