@@ -172,7 +172,8 @@ const COMMANDS: Readonly<Record<string, (...args: string[]) => unknown>> = {
       if (state !== "done") return (await entries()).join();
       // What the job publishes is independent of the run, so it can arrive last.
       while (!(await entries()).includes("print")) await sleep(200);
-      return (await entries()).toSorted().join();
+      const [first, ...later] = await entries();
+      return [first, ...later.toSorted()].join();
     })),
   // The test names a state.
   parcels: async (state) =>
