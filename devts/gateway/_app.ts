@@ -5,6 +5,7 @@ import { memoryStorage } from "@devts/node/storage";
 import { memory } from "@devts/transport/memory";
 import { z } from "zod";
 import { jobs, PermanentError } from "../jobs/mod.ts";
+import { MAX_ARGUMENTS } from "./input.ts";
 import { gateway, GatewayError, type GatewayOptions } from "./mod.ts";
 
 export class Room extends KeyedObject<string> {
@@ -86,13 +87,25 @@ export async function startApp(
             run: (room, user, line: string) => room.say(`${user.id}: ${line}`),
           },
           twice: async (room) => [await room.say("1"), await room.say("2")],
-          fail: (room, _user, isPublic: boolean) => room.fail(isPublic),
+          fail: {
+            args: [z.boolean().default(false)],
+            run: (room, _user, isPublic: boolean) => room.fail(isPublic),
+          },
           now: () => new Date(0),
-          echo: (
-            _room,
-            _user,
-            ...args: unknown[]
-          ) => (received.push(args), args),
+          echo: {
+            args: Array.from(
+              { length: MAX_ARGUMENTS },
+              () => z.unknown().optional(),
+            ),
+            run(_room, _user, ...all: unknown[]) {
+              const args = all.slice(
+                0,
+                all.findLastIndex((arg) => arg !== undefined) + 1,
+              );
+              received.push(args);
+              return args;
+            },
+          },
           find: {
             args: [z.string().optional(), z.iso.datetime()],
             run: (_room, _user, text: string | undefined, since: string) =>

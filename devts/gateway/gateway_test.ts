@@ -1,18 +1,17 @@
 import { assert, assertEquals, assertMatch, assertThrows } from "@std/assert";
 import { mock } from "node:test";
 import { contract, createNode } from "@devts/devts";
-import { ObjectError, objects } from "@devts/node/objects";
+import { ObjectError } from "@devts/node/objects";
 import { SHARE, type SharedCallOptions } from "@devts/node/objects/internal";
-import { memoryStorage } from "@devts/node/storage";
 import * as fc from "fast-check";
 import { z } from "zod";
 import { testSeeds } from "../../tests/harness/seeds.ts";
-import { Log } from "../../node/tests/_support.ts";
 import { JobError } from "../jobs/mod.ts";
-import { readUntil, Room, startApp, until } from "./_app.ts";
+import { readUntil, startApp, until } from "./_app.ts";
 import { definitionOf } from "./definition.ts";
 import { Problems } from "./errors.ts";
 import { gateway } from "./mod.ts";
+import { readerTexts, textsOf } from "./watches/texts.ts";
 import { MAX_RUNNING } from "./turns.ts";
 import { callerOf } from "./users.ts";
 
@@ -396,6 +395,7 @@ Deno.test("a retry joins the method that still runs, and each user has a share o
     objects: {
       rooms: {
         objects: { get, watch() {} },
+        call: () => true,
         methods: { slow: (room) => (room.touch(), runs++, promise) },
       },
     },
@@ -535,7 +535,13 @@ Deno.test("a user's slow calls leave room for those of others, and all run in or
     user === "ada" && started.push(n) && gate.promise;
   const handler = gateway({
     authorize: ({ headers }) => headers.get("authorization"),
-    objects: { rooms: { objects: app.rooms, methods: { run } } },
+    objects: {
+      rooms: {
+        objects: app.rooms,
+        call: () => true,
+        methods: { run: { args: [z.number()], run } },
+      },
+    },
   });
   const call = async (authorization: string, n: number): Promise<number> =>
     (await handler(
@@ -554,31 +560,47 @@ Deno.test("a user's slow calls leave room for those of others, and all run in or
   assertEquals(started, numbers);
 });
 
-Deno.test("gateway() warns of a method that declares arguments without a schema", async () => {
-  const log = new Log();
-  const storage = memoryStorage();
-  await using node = createNode({ cluster: "test", storage, logger: log });
-  const rooms = node.use("rooms", objects(Room));
-  gateway({
-    authorize: () => "ada",
-    objects: {
-      rooms: {
-        objects: rooms,
-        methods: {
-          plain: (room, _user, line: string) => room.say(line),
-          checked: {
-            args: [z.string()],
-            run: (room, _user, line: string) => room.say(line),
-          },
-          none: (room, user) => room.say(user),
-        },
-      },
-    },
-  });
-  assertEquals(
-    log.of("warn").flatMap((line) =>
-      line.match(/objects\.rooms\.methods\.\w+/) ?? []
-    ),
-    ["objects.rooms.methods.plain"],
+Deno.test("a method needs a rule, and gets only the arguments that have a schema", async () => {
+  await using app = await startApp();
+  const [authorize, call] = [() => "ada", () => true];
+  const open = { objects: app.rooms, methods: { any: () => 1 } };
+  assertThrows(
+    () => gateway({ authorize, objects: { open } }),
+    TypeError,
+    "objects.open.methods need the rule call",
   );
+  const say = (_room: unknown, _user: unknown, line: string): string => line;
+  const bare = { objects: app.rooms, call, methods: { say } };
+  assertThrows(
+    // @ts-expect-error: the types need `args` too
+    () => gateway({ authorize, objects: { bare } }),
+    TypeError,
+    "objects.bare.methods.say takes arguments",
+  );
+  const add = (_room: unknown, _user: unknown, n = 1): number => 100 + n;
+  const rooms = { objects: app.rooms, call, methods: { add } };
+  const api = gateway({ authorize, objects: { rooms } });
+  const statusOf = async (body: string): Promise<number> =>
+    (await api(
+      new Request("http://a/objects/rooms/a/add", { method: "POST", body }),
+    )).status;
+  assertEquals([await statusOf("[]"), await statusOf('["5"]')], [200, 400]);
+});
+
+Deno.test("plain HTTP gets the content of sets, maps and buffers, in results, events and messages", async () => {
+  await using app = await startApp();
+  const value = [new Map([["a", new Set([1])]]), Uint8Array.of(2).buffer, {}];
+  const text = '[[["a",[1]]],[2],{}]';
+  const rooms = {
+    objects: app.rooms,
+    call: () => true,
+    methods: { all: () => value },
+  };
+  const api = gateway({ authorize: () => "ada", objects: { rooms } });
+  const answer = await api(
+    new Request("http://a/objects/rooms/a/all", { method: "POST" }),
+  );
+  assertEquals(await answer.text(), `{"result":${text}}`);
+  assertEquals(textsOf(value).plain, text);
+  assertEquals(readerTexts([1n, value]).plain, `["1",${text}]`);
 });

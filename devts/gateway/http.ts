@@ -4,6 +4,7 @@ import { propertiesOf, withoutBuffers } from "@devts/node/internal";
 import { tagged, TYPED } from "../client/values.ts";
 import type { Body } from "./body.ts";
 import { Refusal, SetupError } from "./errors.ts";
+import { plainText } from "./input.ts";
 
 /** Longest wait in `Bun.serve`, which by default closes a connection that is idle for 10 s, in seconds. */
 const BUN_WAIT = 7;
@@ -53,7 +54,7 @@ const LAST: Answer["headers"] = { connection: "close" };
 
 /** Returns an answer with JSON. */
 export function json(value: unknown, status = 200): Answer {
-  return { status, headers: JSON_HEADERS, body: JSON.stringify(value) };
+  return { status, headers: JSON_HEADERS, body: plainText(value) };
 }
 
 /** Returns true if the client asks for tagged values. */

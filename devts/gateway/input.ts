@@ -134,9 +134,22 @@ export async function inputFor(
 export function asJson(value: unknown): unknown {
   const text = JSON.stringify(
     value ?? null,
-    (_, part: unknown) => typeof part === "bigint" ? `${part}` : part,
+    (name, part: unknown) =>
+      typeof part === "bigint" ? `${part}` : withContent(name, part),
   );
   return JSON.parse(text);
+}
+
+/** Returns the JSON of a value for clients without tags. Sets and buffers are arrays, and maps are arrays of pairs. */
+export function plainText(value: unknown): string {
+  const text = JSON.stringify(value) ?? "null";
+  // A replacer is slow, and without one each of these is written as an empty object.
+  return text.includes("{}") ? JSON.stringify(value, withContent) : text;
+}
+
+function withContent(_name: string, value: unknown): unknown {
+  if (value instanceof ArrayBuffer) return [...new Uint8Array(value)];
+  return value instanceof Set || value instanceof Map ? [...value] : value;
 }
 
 /** Returns true if JSON loses no more of a value than the types of its dates, and `undefined`. */

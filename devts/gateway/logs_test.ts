@@ -1,4 +1,5 @@
 /** The logs of objects through the gateway: over plain HTTP, and with the client. */
+import { z } from "zod";
 import {
   assert,
   assertEquals,
@@ -34,7 +35,10 @@ function chatsOf({ node }: App, limits: GatewayLimits = { recheck: 600_000 }) {
         objects: chats,
         read: (user, key) => key.startsWith(user) && !barred.has(user),
         methods: {
-          log: (chat, _user, line: string) => chat.say(line),
+          log: {
+            args: [z.string()],
+            run: (chat, _user, line: string) => chat.say(line),
+          },
           read: () => "a method",
         },
       },

@@ -21,7 +21,7 @@ export async function call(
   const { user } = request.caller;
   request.expect("POST");
   checkKey(key);
-  if (route.call) await demand("call this key", route.call, user, key, name);
+  await demand("call this key", route.call, user, key, name);
   const given = await request.body() ?? [];
   if (!Array.isArray(given) || given.length > MAX_ARGUMENTS) {
     throw new Refusal(
@@ -30,19 +30,19 @@ export async function call(
     );
   }
   const once = request.onceFor(name, given);
-  let args: unknown[] = given;
-  if (method.args) {
-    if (given.length > method.args.length) {
-      const most = method.args.length;
-      throw new Refusal(400, `The method takes at most ${most} arguments`);
-    }
-    args = [];
-    for (const [at, schema] of method.args.entries()) {
-      const isTyped = request.isTyped && at < given.length;
-      args.push(
-        await validated(schema, given[at], `Argument ${at + 1}`, isTyped),
-      );
-    }
+  const most = method.args.length;
+  if (given.length > most) {
+    throw new Refusal(
+      400,
+      `The method takes at most ${most} arguments: the gateway needs a schema in \`args\` for each`,
+    );
+  }
+  const args: unknown[] = [];
+  for (const [at, schema] of method.args.entries()) {
+    const isTyped = request.isTyped && at < given.length;
+    args.push(
+      await validated(schema, given[at], `Argument ${at + 1}`, isTyped),
+    );
   }
   const object = once === null
     ? route.objects.get(key)

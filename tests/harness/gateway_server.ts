@@ -4,6 +4,15 @@ import { gateway } from "@devts/devts/gateway";
 import { KeyedObject, objects } from "@devts/devts/objects";
 import { memoryStorage } from "@devts/devts/storage";
 
+/** The configuration of a release has no library of schemas. */
+const STRING = {
+  "~standard": {
+    version: 1,
+    vendor: "test",
+    validate: (value: unknown) => ({ value: String(value) }),
+  },
+} as const;
+
 class Room extends KeyedObject<string> {
   say(line: string): number {
     this.store.append("line/", line);
@@ -30,7 +39,12 @@ export async function gatewayServer() {
       rooms: {
         objects: rooms,
         watch: () => true,
-        methods: { say: (room, _user, line: string) => room.say(line) },
+        methods: {
+          say: {
+            args: [STRING],
+            run: (room, _user, line: string) => room.say(line),
+          },
+        },
       },
     },
     limits: { recheck: 500 },

@@ -1,7 +1,7 @@
 /** A state or an event as text. All who watch a key share it. */
 import { withoutBuffers } from "@devts/node/internal";
 import { tagged } from "../../client/values.ts";
-import { asJson } from "../input.ts";
+import { asJson, plainText } from "../input.ts";
 
 /** The two forms of a value. Most often they are the same string. */
 export interface Texts {
@@ -18,7 +18,7 @@ export function textsOf(decoded: unknown): Texts {
   const typed = JSON.stringify(withTags);
   if (withTags === value) return { typed, plain: typed };
   try {
-    return { typed, plain: JSON.stringify(value) ?? "null" };
+    return { typed, plain: plainText(value) };
   } catch {
     return { typed, plain: null };
   }

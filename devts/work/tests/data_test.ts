@@ -1,4 +1,5 @@
 /** What arrives of the data of jobs, topics, workflows and objects, and of the errors of objects. */
+import { z } from "zod";
 import {
   assertEquals,
   assertInstanceOf,
@@ -194,9 +195,13 @@ Deno.test("the gateway sends neither the fields of errors, nor another form of b
     objects: {
       shelves: {
         objects: shelves,
+        call: () => true,
         methods: {
           file: (shelf) => shelf.file(),
-          fail: (shelf, _, name) => shelf.fail(name as keyof typeof ERRORS),
+          fail: {
+            args: [z.string()],
+            run: (shelf, _, name: keyof typeof ERRORS) => shelf.fail(name),
+          },
         },
       },
     },
