@@ -166,7 +166,7 @@ const COMMANDS: readonly SessionCommand[] = [
     options: ["port", "credential"],
     isReadOnly: true,
     about:
-      "shows the dashboard until Ctrl-C, on --port N; with the password in\n--credential FILE, it also shows data and offers actions",
+      "shows the dashboard until Ctrl-C, on --port N, at a secret address,\nor with the password in --credential FILE",
     run: page,
   },
   {
@@ -473,12 +473,10 @@ async function mapOf({ node, timeout, args: [name = ""] }: Session) {
 
 async function page({ node, number, text }: Session): Promise<void> {
   const file = text("credential");
-  // Whoever runs this command can make each change with other commands too.
-  const options = file === undefined ? {} : {
-    credential: (await readPrivateText(file, "the credential")).trim(),
-    allowActions: true,
-  };
-  const server = await servePage(node, number("port", 0), options);
+  const credential = file === undefined
+    ? undefined
+    : await readPrivateText(file, "the credential");
+  const server = await servePage(node, number("port", 0), credential?.trim());
   console.log(`The cluster is at ${server.url} until you press Ctrl-C.`);
   await node.closed;
   server[Symbol.dispose]();

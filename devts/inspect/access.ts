@@ -1,7 +1,4 @@
-/**
- * Decides which requests `inspect` answers. With a credential, it answers those that send it.
- * Without one, it answers only requests from this machine.
- */
+/** Decides which requests `inspect` answers: those that send a credential. Their address proves nothing behind a proxy. */
 import { hash, timingSafeEqual } from "node:crypto";
 import { quoted } from "@devts/node/internal";
 import { secretCommand } from "@devts/protocol/secret";
@@ -17,10 +14,7 @@ export interface ConnectionInfo {
 }
 
 /** Returns the response to a request that is refused, or `null` if it is allowed. */
-export type Guard = (
-  request: Request,
-  info: ConnectionInfo,
-) => Response | null;
+export type Guard = (request: Request) => Response | null;
 
 /**
  * Returns a guard that accepts each of some credentials; `undefined` stands for none.
@@ -29,7 +23,7 @@ export type Guard = (
  */
 export function guardOf(...credentials: (string | undefined)[]): Guard {
   const accepted = credentials.filter((one) => one !== undefined);
-  if (accepted.length === 0) return refuseRemote;
+  if (accepted.length === 0) return refuseAll;
   const short = accepted.find(({ length }) => length < MIN_LENGTH);
   if (short !== undefined) {
     throw new TypeError(
@@ -50,30 +44,10 @@ export function guardOf(...credentials: (string | undefined)[]): Guard {
   };
 }
 
-/**
- * Refuses requests from other machines. The name of the host must be local, too: otherwise a
- * foreign page could read the answers through a name that resolves to this machine.
- */
-function refuseRemote(
-  request: Request,
-  info: ConnectionInfo,
-): Response | null {
-  const remote = remoteOf(info);
-  const { hostname } = new URL(request.url);
-  if (remote !== null && isLocal(remote) && isLocal(hostname)) {
-    return null;
-  }
-  const why = remote === null
-    ? "the server does not say where the request comes from"
-    : "the request does not come from this machine";
+function refuseAll(): Response {
   const text =
-    `Refused: ${why}. Pass a credential: inspect(node, { credential }).\n`;
+    "Refused: without a credential, only /health and /ready answer. Pass one: inspect(node, { credential }). On your own machine, run `devts page`.\n";
   return new Response(text, { status: 403 });
-}
-
-function isLocal(host: string): boolean {
-  return /^(?:localhost|(?:::ffff:)?127(?:\.\d{1,3}){3}|::1|\[::1\])$/i
-    .test(host);
 }
 
 function remoteOf({ remoteAddr }: ConnectionInfo): string | null {

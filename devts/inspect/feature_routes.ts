@@ -40,14 +40,13 @@ export type Answers = {
 export interface Work {
   /** The words after "Cannot" if `run` rejects. */
   readonly attempted: string;
-  /** The words after "To" in the refusal without a credential; `null` if it needs none. */
-  readonly guarded: string | null;
   /** Resolves to the response: a string, or an object that is sent as JSON. */
   run(): Promise<string | object>;
 }
 
 /** A change, with the value that its request must have in the header `x-devts`. Forms of other sites cannot send that. */
 export interface Change extends Work {
+  /** The words after "To" in a refusal. */
   readonly guarded: string;
   readonly header: "retry" | "action";
 }
@@ -69,7 +68,6 @@ export function readingOf(
   if (route === "rows") {
     return {
       attempted: "read the rows",
-      guarded: "read rows",
       run: () => rows(source, { ...query, id: get("key") }),
     };
   }
@@ -77,7 +75,6 @@ export function readingOf(
     const read = route === "run" ? publicRun : publicRuns;
     return {
       attempted: "read the runs",
-      guarded: null,
       run: () => read(source, { ...query, name: get("workflow") }),
     };
   }
@@ -86,7 +83,6 @@ export function readingOf(
   if (!read) return null;
   return {
     attempted: "read the data",
-    guarded: "read data",
     run: () => read(source, query),
   };
 }

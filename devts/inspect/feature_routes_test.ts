@@ -168,8 +168,9 @@ Deno.test("the routes of features", async (test) => {
   const act = async (action: string, ...args: string[]): Promise<number> =>
     (await request("ui.action", undefined, post(action, ...args)))[0];
 
-  await test.step("without a credential, there is no data and no action", async () => {
-    for (const path of READS) {
+  await test.step("without a credential, even this machine gets only the probes", async () => {
+    assertEquals((await request("health", {}))[0], 200);
+    for (const path of [...READS, ...PUBLIC, "", "metrics", "members"]) {
       assertEquals((await request(path, {}))[0], 403, path);
       assertEquals(
         (await request(path, { credential }, { headers: {} }))[0],
@@ -178,7 +179,7 @@ Deno.test("the routes of features", async (test) => {
       );
     }
     for (const path of PUBLIC) {
-      const [status, body] = await request(path, {});
+      const [status, body] = await request(path);
       assertEquals(
         [status, /ada@|Oslo|"labels"/.test(body)],
         [200, false],
@@ -359,7 +360,7 @@ Deno.test("the routes of features", async (test) => {
   });
 
   await test.step("an action is refused from another origin, also by the command's server", async () => {
-    using page = await servePage(node, 0, { credential, allowActions: true });
+    using page = await servePage(node, 0, credential);
     const pause = async (
       headers: Record<string, string>,
     ): Promise<[number, boolean]> => {

@@ -1,6 +1,5 @@
 /** The metrics of jobs and storage, and the alert rules on them. */
 import { createNode } from "@devts/devts";
-import { inspect } from "@devts/devts/inspect";
 import { jobs } from "@devts/devts/jobs";
 import { topic } from "@devts/devts/topics";
 import { type Step, workflow } from "@devts/devts/workflows";
@@ -17,6 +16,7 @@ import { LIMITS, rulesOf } from "../workflows/options.ts";
 import { workflowWith } from "../workflows/workflow.ts";
 import { metricsOf } from "./metrics.ts";
 import { viewOf } from "./view.ts";
+import { readerOf } from "./_reader.ts";
 
 const RULES = new URL("../../docs/runbooks/alerts.yml", import.meta.url);
 
@@ -207,9 +207,7 @@ async function allMetrics(): Promise<string> {
   await Promise.all([sales.consume("index", () => {}).ready, sales.publish(1)]);
   await node.use("orders", workflow(() => {})).start();
   await node.emit("order");
-  const request = new Request("http://localhost/metrics");
-  const info = { remoteAddr: { hostname: "127.0.0.1" } };
-  return await (await inspect(node)(request, info)).text();
+  return await (await readerOf(node)("metrics")).text();
 }
 
 Deno.test("the alert rules name only metrics that exist", async () => {

@@ -2,7 +2,7 @@
 import type { Node } from "@devts/node";
 import { createServer, type IncomingMessage } from "node:http";
 import { readBody } from "./body.ts";
-import { inspect, type InspectOptions } from "./mod.ts";
+import { inspect } from "./mod.ts";
 
 /** The headers that the handler reads. */
 const HEADERS = [
@@ -19,14 +19,21 @@ export interface PageServer extends Disposable {
   readonly url: string;
 }
 
-/** Serves the handler of a node to clients on this machine. */
+/**
+ * Serves the dashboard of a node, with actions. Without a credential, it creates one, which is the path of its address:
+ * browsers then ask for nothing, and other users of the machine cannot guess it.
+ */
 export async function servePage<E extends object>(
   node: Node<E>,
   port: number,
-  options: InspectOptions = {},
+  given?: string,
 ): Promise<PageServer> {
-  const handler = inspect(node, options);
+  const credential = given ?? crypto.randomUUID();
+  const handler = inspect(node, { credential, allowActions: true });
   const server = createServer(async (message, reply) => {
+    if (given === undefined) {
+      message.headers.authorization = `Bearer ${message.url?.split("/")[1]}`;
+    }
     // A rejection would end the process.
     const { status, headers, body } = await answer(handler, message)
       .catch((error) => ({ status: 500, headers: [], body: `${error}\n` }));
@@ -40,7 +47,9 @@ export async function servePage<E extends object>(
   const address = server.address();
   const actual = typeof address === "object" ? address?.port : port;
   return {
-    url: `http://127.0.0.1:${actual}/`,
+    url: `http://127.0.0.1:${actual}/${
+      given === undefined ? `${credential}/` : ""
+    }`,
     [Symbol.dispose]() {
       server.close();
       server.closeAllConnections();

@@ -10,7 +10,6 @@ import pg from "pg";
 import { z } from "zod";
 import { backup } from "../backup/mod.ts";
 import { createNode } from "@devts/devts";
-import { inspect } from "@devts/devts/inspect";
 import { TimeoutError } from "@devts/node/objects";
 import { eventually, Log } from "../../node/tests/_support.ts";
 import { run } from "../cli/_run.ts";
@@ -26,6 +25,7 @@ import { TABLES } from "./migrations/001_tables.ts";
 import { VIEWS } from "./migrations/001_views.ts";
 import { postgres } from "./mod.ts";
 import { grantAddingSql, migrationSql } from "./schema.ts";
+import { readerOf } from "../inspect/_reader.ts";
 
 type Queue = Jobs<unknown, unknown>;
 
@@ -663,14 +663,9 @@ Deno.test({
         await shop.sql(
           "update devts.outbox set added = now() - interval '2 minutes'",
         );
-        const handler = inspect(node);
-        const read = async (path: string): Promise<string> => {
-          const info = { remoteAddr: { hostname: "127.0.0.1" } };
-          return await (await handler(
-            new Request(`http://localhost/${path}`),
-            info,
-          )).text();
-        };
+        const request = readerOf(node);
+        const read = async (path: string): Promise<string> =>
+          await (await request(path)).text();
         const cli = (...args: string[]) =>
           run(
             "jobs",

@@ -7,6 +7,8 @@ import { postgres } from "@devts/devts/storage/postgres";
 import { Postgres, POSTGRES_BIN } from "../../devts/postgres/_server.ts";
 import { findChromium, openPage } from "../../examples/tests/_chromium.ts";
 
+const credential = "a-credential-of-a-test";
+
 const chromium = findChromium();
 
 class Reminder extends KeyedObject {
@@ -35,7 +37,7 @@ Deno.test({
     });
     node.use("mails", jobs<string>());
     const reminders = node.use("reminders", objects(Reminder));
-    return { node, reminders, page: inspect(node) };
+    return { node, reminders, page: inspect(node, { credential }) };
   };
   const [worker, web] = [create(false), create(true)];
   await using _worker = worker.node;
@@ -51,7 +53,7 @@ Deno.test({
   }, web.page);
   await using browser = await openPage(
     chromium ?? "",
-    `http://127.0.0.1:${server.addr.port}/`,
+    `http://name:${credential}@127.0.0.1:${server.addr.port}/`,
   );
   const shows = (id: string, pattern: RegExp): Promise<void> =>
     browser.until(

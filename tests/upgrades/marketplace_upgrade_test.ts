@@ -66,7 +66,7 @@ Deno.test({
   await progress();
 
   await step("the first server is deployed", () => deploy(1, defined));
-  await servers.get(1, "/devts/");
+  await servers.get(1, "/devts/health");
   await step("an old server is killed", () => kill([2], plain));
   await step("the second server is deployed", () => deploy(2, defined));
   await clients.send(`DELETE /customers/${ERASED}`, 202);

@@ -12,7 +12,7 @@ import { SearchPage } from "./pages/search.tsx";
 import { ConsumerPage, TopicPage } from "./pages/topics.tsx";
 import { RunPage, WorkflowPage } from "./pages/workflows.tsx";
 import { Confirmation, type Outcome } from "./parts/actions.tsx";
-import { Finder, Locked } from "./parts/layout.tsx";
+import { Finder } from "./parts/layout.tsx";
 import { Outages } from "./parts/problems.tsx";
 import { type Proposal, SessionContext, useSession } from "./parts/session.ts";
 import { NodeName } from "./parts/text.tsx";
@@ -30,7 +30,6 @@ export function App(
   { status, error, route }: { status: Status; error: string; route: Route },
 ): VNode {
   const { cluster, outages, others } = status;
-  const isOpen = cluster.canRetry === true || cluster.isReadOnly === true;
   const [proposal, propose] = useState<Proposal | null>(null);
   const [result, setResult] = useState<Outcome | null>(null);
   const [changes, setChanges] = useState(0);
@@ -55,7 +54,7 @@ export function App(
   }
 
   return (
-    <SessionContext.Provider value={{ ...status, isOpen, changes, propose }}>
+    <SessionContext.Provider value={{ ...status, changes, propose }}>
       <header>
         <b>{cluster.cluster}</b>
         <nav class="tabs" aria-label="Main">
@@ -67,14 +66,13 @@ export function App(
           </a>
           <a href="#/nodes" aria-current={route.page === "nodes"}>Nodes</a>
         </nav>
-        {isOpen && (
-          <Finder
-            id="search"
-            label="Search a key, an id or a label"
-            text={text}
-            to={(text) => text ? searchHref(text) : "#/"}
-          />
-        )}
+
+        <Finder
+          id="search"
+          label="Search a key, an id or a label"
+          text={text}
+          to={(text) => text ? searchHref(text) : "#/"}
+        />
       </header>
       <main tabIndex={-1}>
         {error && (
@@ -85,7 +83,7 @@ export function App(
       </main>
       <footer>
         Seen from <NodeName id={cluster.self} />
-        {cluster.isReadOnly &&
+        {!cluster.canRetry &&
           ". Read-only: for actions, pass allowActions: true to inspect()."}
       </footer>
       <p id="result" role="status">
@@ -105,12 +103,10 @@ export function App(
 }
 
 function Content({ route }: { route: Route }): VNode {
-  const { features, isOpen } = useSession();
+  const { features } = useSession();
   const { page, name, id } = route;
   if (page === "nodes") return <NodesPage />;
-  if (page === "search") {
-    return isOpen ? <SearchPage route={route} /> : <Locked />;
-  }
+  if (page === "search") return <SearchPage route={route} />;
   const kind = KINDS.find((one) => one === page);
   if (!kind || !name) return <Overview />;
   const [FeaturePage, ItemPage] = PAGES[kind];

@@ -10,7 +10,6 @@ import {
 } from "@std/assert";
 import { PGlite } from "@electric-sql/pglite";
 import { createNode, type Node, type WorkFailure } from "@devts/devts";
-import { inspect } from "@devts/devts/inspect";
 import { KeyedObject, objects } from "@devts/devts/objects";
 import { memoryStorage } from "@devts/devts/storage";
 import { testClock } from "@devts/devts/testing";
@@ -29,6 +28,7 @@ import { migrationSql } from "../../postgres/schema.ts";
 import type { Topic } from "../../topics/mod.ts";
 import type { Effects } from "../attempts/effect_types.ts";
 import { type Parts, PATIENT, REAL, Shop } from "./_once.ts";
+import { readerOf } from "../../inspect/_reader.ts";
 
 const { backoff: _, ...TOPIC } = PATIENT;
 /** Options with which failed work awaits its retry for ever. */
@@ -403,10 +403,7 @@ const RULES: Readonly<Record<string, Rule>> = {
         parts,
         (item, effects) => effects.once(pool, () => notes.add(effects, item)),
       );
-      const handler = inspect(node);
-      const info = { remoteAddr: { hostname: "127.0.0.1" } };
-      const read = async (path: string): Promise<Response> =>
-        await handler(new Request(`http://localhost/${path}`), info);
+      const read = readerOf(node);
       {
         await using _stop = await stopPumps(shop);
         await submit().then(done);

@@ -1,6 +1,5 @@
 /** The `handling` of a failed child: `pending` while its parent owns it, and `handled` once that has let it go. */
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { inspect } from "@devts/devts/inspect";
 import { jobsWith } from "../../jobs/jobs.ts";
 import { JobError, type Jobs, jobs } from "../../jobs/mod.ts";
 import { handledOf, TOTALS, totalsOf } from "../../jobs/owner/index_rows.ts";
@@ -8,6 +7,7 @@ import { DatabaseCluster, TINY } from "../../jobs/tests/_database_cluster.ts";
 import { type Step, type Workflow, workflow } from "../mod.ts";
 import { DAY, HOUR, idsOf, Lab } from "./_lab.ts";
 import { Shop } from "./_shop.ts";
+import { readerOf } from "../../inspect/_reader.ts";
 
 interface Sale {
   readonly flow: Workflow<void, unknown>;
@@ -188,10 +188,7 @@ Deno.test("the metrics that alerts use leave out handled children", async () => 
   await using lab = new Lab();
   await saleOf(lab, (sale) => sale.catch(() => {}));
   assert(lab.node);
-  const response = await inspect(lab.node)(
-    new Request("http://localhost/metrics"),
-    { remoteAddr: { hostname: "127.0.0.1" } },
-  );
+  const response = await readerOf(lab.node)("metrics");
   const text = await response.text();
   assertMatch(text, /^devts_jobs\{.*"failed"\} 0$/m);
   assertMatch(text, /^devts_jobs\{.*"handled"\} 1$/m);

@@ -10,7 +10,6 @@ import pg from "pg";
 import { createNode } from "@devts/devts";
 import { backup, restore } from "@devts/devts/backup";
 import { define, type DefinedStep, mount } from "@devts/devts/define";
-import { inspect } from "@devts/devts/inspect";
 import { jobs } from "@devts/devts/jobs";
 import { search } from "@devts/devts/search";
 import { sqlite } from "@devts/devts/storage/sqlite";
@@ -32,6 +31,7 @@ import { workflowWith } from "../workflow.ts";
 import { rangeOf } from "../rows.ts";
 import { DAY, HOUR, idsOf } from "./_lab.ts";
 import { foundIds } from "./_pages.ts";
+import { readerOf } from "../../inspect/_reader.ts";
 
 /** A schema, and the servers of an application on it. */
 class Shop extends AsyncDisposableStack {
@@ -555,11 +555,8 @@ Deno.test({
     await clock.advance(0);
     await worker.node.drain();
     await clock.advance(DAY + HOUR);
-    const read = async (server: typeof web, route: string): Promise<string> => {
-      const request = new Request(`http://localhost/${route}`);
-      const remoteAddr = { hostname: "127.0.0.1" };
-      return await (await inspect(server.node)(request, { remoteAddr })).text();
-    };
+    const read = async (server: typeof web, route: string): Promise<string> =>
+      await (await readerOf(server.node)(route)).text();
     for (const server of [web, other]) {
       const metrics = await read(server, "metrics");
       for (
@@ -646,12 +643,7 @@ Deno.test("a workflow runs in PGlite, which also counts its runs", async () => {
     async () => await orders.result(await orders.start()),
     WorkflowError,
   );
-  const response = await inspect(node)(
-    new Request("http://localhost/metrics"),
-    {
-      remoteAddr: { hostname: "127.0.0.1" },
-    },
-  );
+  const response = await readerOf(node)("metrics");
   assertStringIncludes(await response.text(), 'state="failed"} 1\n');
 });
 

@@ -15,7 +15,6 @@ import {
   Facts,
   Finder,
   List,
-  Locked,
   Pager,
   Progress,
   Table,
@@ -37,14 +36,13 @@ const FEW = 5;
 type Details = NonNullable<ObjectStory["details"]>;
 
 export function ObjectsPage({ route, feature }: FeatureProps): VNode {
-  const { isOpen } = useSession();
   const largest = feature.reports.flatMap((one) => one.largest).sort((a, b) =>
     b[1] - a[1]
   ).slice(0, 5);
   return (
     <>
       <FeatureHead route={route} feature={feature} />
-      {isOpen ? <Keys route={route} /> : <Locked />}
+      <Keys route={route} />
       <div class="columns">
         <Card id="owners" title="Owners">
           <Table
@@ -62,10 +60,9 @@ export function ObjectsPage({ route, feature }: FeatureProps): VNode {
             items={largest}
             empty="No object is in memory."
             columns={{
-              key: ([key]) =>
-                isOpen
-                  ? <a href={hrefOf("objects", route.name, key)}>{key}</a>
-                  : key,
+              key: ([key]) => (
+                <a href={hrefOf("objects", route.name, key)}>{key}</a>
+              ),
               size: ([, bytes]) => size(bytes),
             }}
           />

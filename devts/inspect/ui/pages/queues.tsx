@@ -16,7 +16,6 @@ import {
   Card,
   Facts,
   List,
-  Locked,
   Progress,
   Table,
   Tabs,
@@ -29,7 +28,7 @@ const STATES = ["failed", "ready", "running", "delayed", "done", "cancelled"];
 
 export function QueuePage({ route, feature }: FeatureProps): VNode {
   const { name, figures } = feature;
-  const { cluster, isOpen } = useSession();
+  const { cluster } = useSession();
   const { stats, outbox, failed = [] } =
     cluster.queues?.find((one) => one.name === name) ?? {};
   const first = useFirstState(feature, ["failed", "ready"]) ?? "done";
@@ -53,21 +52,7 @@ export function QueuePage({ route, feature }: FeatureProps): VNode {
           args={[name]}
         />
       </FeatureHead>
-      {isOpen ? <Jobs route={{ ...route, state: route.state || first }} /> : (
-        <>
-          <Card id="failed" title="Newest failed jobs">
-            <Table
-              items={failed}
-              empty="No job has failed."
-              columns={{
-                job: ({ id }) => id,
-                error: ({ error }) => <Failure text={error} />,
-              }}
-            />
-          </Card>
-          <Locked />
-        </>
-      )}
+      <Jobs route={{ ...route, state: route.state || first }} />
     </>
   );
 }

@@ -15,7 +15,6 @@ import {
   type Columns,
   Facts,
   List,
-  Locked,
   Table,
   Title,
 } from "../parts/layout.tsx";
@@ -41,7 +40,6 @@ function useStats({ name }: Route): TopicStats | undefined {
 }
 
 export function TopicPage({ route, feature }: FeatureProps): VNode {
-  const { isOpen } = useSession();
   const stats = useStats(route);
   const more = {
     retained: stats && stats.end - stats.start,
@@ -63,7 +61,7 @@ export function TopicPage({ route, feature }: FeatureProps): VNode {
               ...CONSUMER,
               "last error": ({ error }) => error && <Failure text={error} />,
               "": ({ name, failed }) =>
-                isOpen && failed > 0 && (
+                failed > 0 && (
                   <a href={hrefOf("topics", route.name, name)}>
                     Show dead letters
                   </a>
@@ -72,7 +70,7 @@ export function TopicPage({ route, feature }: FeatureProps): VNode {
           />
         </Card>
       )}
-      {isOpen ? <Messages route={route} /> : <Locked />}
+      <Messages route={route} />
     </>
   );
 }
@@ -114,7 +112,7 @@ export function ConsumerPage({ route }: { route: Route }): VNode {
           <Failure text={consumer.error} />
         </Card>
       )}
-      {useSession().isOpen ? <DeadLetters route={route} /> : <Locked />}
+      <DeadLetters route={route} />
     </>
   );
 }

@@ -2,8 +2,7 @@
 /** The pages of a workflow and of a run. */
 import type { VNode } from "preact";
 import { removalNote } from "../../../admin/actions.ts";
-import type { RunLine, RunStory } from "../../data/runs.ts";
-import type { Page } from "../../data/source.ts";
+import type { RunStory } from "../../data/runs.ts";
 import { counted } from "../model/format.ts";
 import { hrefOf, hrefWith, type Route } from "../model/routes.ts";
 import { duration } from "../model/time_scale.ts";
@@ -21,32 +20,23 @@ import {
   Facts,
   Finder,
   List,
-  Locked,
   Progress,
   Tabs,
   Title,
 } from "../parts/layout.tsx";
-import { useAnswer, useFirstState, useSession } from "../parts/session.ts";
+import { useAnswer, useFirstState } from "../parts/session.ts";
 import { Failure, Labels, When } from "../parts/text.tsx";
 import { Timeline } from "../parts/timeline.tsx";
 
 const STUCK = ["failed", "blocked", "overdue"];
 
 export function WorkflowPage({ route: given, feature }: FeatureProps): VNode {
-  const { isOpen } = useSession();
   const first = useFirstState(feature, STUCK) ?? "running";
   const route = { ...given, state: given.state || first };
-  const { data, ...answer } = useAnswer(isOpen ? "ui.runs" : "runs", {
+  const answer = useAnswer("ui.runs", {
     ...route,
     workflow: route.name,
   });
-  const page: Page<RunLine> | undefined = data && "runs" in data
-    ? {
-      items: data.runs,
-      next: null,
-      note: data.hasMore ? "There are more runs." : "",
-    }
-    : data;
   const hrefOfRun = (id: string): string => hrefOf("workflows", route.name, id);
   return (
     <>
@@ -59,17 +49,17 @@ export function WorkflowPage({ route: given, feature }: FeatureProps): VNode {
           />
           <Finder
             id="filter"
-            label={isOpen ? "Id of a run, or label=value" : "Id of a run"}
+            label="Id of a run, or label=value"
             text={route.filter}
             to={(filter) =>
-              !filter || isOpen && filter.includes("=")
+              !filter || filter.includes("=")
                 ? hrefWith(route, { filter })
                 : hrefOfRun(filter)}
           />
         </div>
         <List
           route={route}
-          of={{ ...answer, data: page }}
+          of={answer}
           empty={`There are no ${route.filter && "such "}${route.state} runs.`}
           columns={{
             run: ({ id }) => <a href={hrefOfRun(id)}>{id}</a>,
@@ -87,14 +77,12 @@ export function WorkflowPage({ route: given, feature }: FeatureProps): VNode {
           }}
         />
       </section>
-      {!isOpen && <Locked />}
     </>
   );
 }
 
 export function RunPage({ route }: { route: Route }): VNode {
-  const { isOpen } = useSession();
-  const answer = useAnswer(isOpen ? "ui.run" : "run", {
+  const answer = useAnswer("ui.run", {
     ...route,
     workflow: route.name,
   }, true);
@@ -144,7 +132,7 @@ export function RunPage({ route }: { route: Route }): VNode {
               Result: run.result,
             }}
           />
-          {isOpen ? <Related key={run.state} route={route} /> : <Locked />}
+          <Related key={run.state} route={route} />
         </>
       )}
     </>

@@ -57,7 +57,7 @@ export function FeatureHead(
     children?: ComponentChildren;
   },
 ): VNode {
-  const { backlogs, isOpen } = useSession();
+  const { backlogs } = useSession();
   const figures = Object.keys(feature.figures).map((head) =>
     [head, <Figure key={head} feature={feature} head={head} />] as const
   );
@@ -68,7 +68,7 @@ export function FeatureHead(
       <Backlogs
         backlogs={backlogs.filter(({ name }) => name === feature.name)}
       />
-      {isOpen && feature.reports.some(({ stuck }) => stuck) && (
+      {feature.reports.some(({ stuck }) => stuck) && (
         <StuckItems route={route} />
       )}
     </>

@@ -218,16 +218,6 @@ export function Finder(
   );
 }
 
-/** Stands for what only a dashboard with a credential shows. */
-export function Locked(): VNode {
-  return (
-    <p class="notice">
-      Search, data and actions need a credential:{" "}
-      <code>{"inspect(node, { credential })"}</code>
-    </p>
-  );
-}
-
 function isEmpty(value: ComponentChild): boolean {
   return value === "" || value === false || value === undefined;
 }

@@ -24,8 +24,6 @@ export interface Proposal {
 }
 
 export interface Session extends Status {
-  /** `true` if the dashboard has a credential, so that it shows data. */
-  readonly isOpen: boolean;
   /** Number of actions so far. Each one reloads the data. */
   readonly changes: number;
   propose(proposal: Proposal): void;

@@ -51,11 +51,11 @@ Deno.test("the dashboard uses names in tables, links and messages, and has the i
     objects: [objectsOf("rooms")],
     warnings: [{ level: "warn", message, age: 0 }],
   };
-  const failed = [{ id: "7", error: `no answer of "${B}"` }];
+  const consumers = [{ name: "audit", error: `no answer of "${B}"` }];
   await page.show({
     nodes: [node(A, view), node("ada", {})],
     links: [],
-    queues: [{ name: "mails", counts: {}, stats: null, failed }],
+    topics: [{ name: "sales", stats: { consumers }, hasServer: true }],
     known: [
       known(A, { role: "server", host: "one" }),
       known(B, { role: "server", host: "two", goneFor: 5 }),
@@ -63,7 +63,7 @@ Deno.test("the dashboard uses names in tables, links and messages, and has the i
   });
   assertStringIncludes(page.at("objects/rooms").text("owners"), "server@one 4");
   assertStringIncludes(
-    page.at("queues/mails").text("failed"),
+    page.at("topics/sales").text("consumers"),
     "no answer of server@two",
   );
   assertStringIncludes(
