@@ -17,6 +17,7 @@
  */
 import { type Behaviour, RequestError, type Scope } from "@devts/node";
 import { map, type ReplicatedMap } from "@devts/node/state";
+import { memoryStorage } from "@devts/node/storage";
 import { pause } from "@devts/routing/clock";
 import { Outbox } from "./outbox.ts";
 
@@ -140,7 +141,10 @@ class PubSub implements StreamPublisher, StreamSubscriber {
 
   constructor(scope: Scope) {
     this.#scope = scope;
-    this.#finished = scope.use("finished", map<string>());
+    this.#finished = scope.use(
+      "finished",
+      map<string>({ storage: memoryStorage() }),
+    );
     scope.on("get", (key) => this.#valueOf(String(key)));
     scope.on("incr", (key, { from }) => this.#countFor(from, String(key)));
     scope.on(

@@ -1,5 +1,5 @@
 /** Everything that stores, on PostgreSQL: on a real server if one is installed, and on PGlite otherwise. */
-import { assert, assertEquals, assertRejects } from "@std/assert";
+import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
 import { PGlite } from "@electric-sql/pglite";
 import pg from "pg";
 import postgresJs from "postgres";
@@ -7,7 +7,7 @@ import { createNode } from "@devts/devts";
 import { coordination } from "@devts/node/coordination";
 import { KeyedObject, objects } from "@devts/node/objects";
 import { natsRouter } from "@devts/routing/nats";
-import { map } from "@devts/node/state";
+import { map, presence } from "@devts/node/state";
 import { eventually, Log } from "../../node/tests/_support.ts";
 import { NatsServer, SERVER as NATS } from "../../routing/nats/_nats_server.ts";
 import { documents } from "../documents/mod.ts";
@@ -336,6 +336,9 @@ Deno.test("postgres()", async (test) => {
       Error,
       "each node needs a storage of its own",
     );
+    await using server = createNode({ cluster: "shop", storage });
+    assertThrows(() => server.use("prices", map()), TypeError, "sqlite(path)");
+    server.use("online", presence("here"));
   });
 });
 

@@ -18,7 +18,7 @@ async function cluster(
 ): Promise<BoundedCounters[]> {
   const all: BoundedCounters[] = [];
   for (const id of IDS) {
-    const { node } = world.add(id);
+    const { node } = world.add(id, { storage: memoryStorage() });
     all.push(node.use("tickets", boundedCounters(options)));
     await passFor(world.clock, node.listen(`memory://${id}`));
     if (id !== "a") await passFor(world.clock, node.join("memory://a"));
@@ -85,14 +85,14 @@ Deno.test("boundedCounters() sell no ticket twice during a partition", async () 
 Deno.test("boundedCounters() have nothing left if more was taken than a lower limit allows", async () => {
   await using world = virtualWorld();
   const { clock } = world;
-  const before = world.add("a").node;
+  const before = world.add("a", { storage: memoryStorage() }).node;
   const tickets = before.use(
     "tickets",
     boundedCounters({ limit: 10, replicas: ["a"] }),
   );
   await passFor(clock, before.listen("memory://a"));
   assertEquals(await passFor(clock, tickets.take("concert", 10)), true);
-  const { node } = world.add("b");
+  const { node } = world.add("b", { storage: memoryStorage() });
   const fewer = node.use(
     "tickets",
     boundedCounters({ limit: 4, replicas: ["a"] }),
@@ -137,7 +137,11 @@ Deno.test("boundedCounters() reject invalid amounts and options", async () => {
   assertThrows(() => boundedCounters(split), RangeError);
   const uncounted = { limit: 5, replicas: 3 };
   assertThrows(() => boundedCounters(uncounted), TypeError, "pass the ids");
-  const tickets = node.use("tickets", boundedCounters());
+  const unstored = () => node.use("unstored", boundedCounters());
+  assertThrows(unstored, TypeError, "storage: memoryStorage()");
+  const storage = memoryStorage();
+  const tickets = node.use("tickets", boundedCounters({ storage }));
+  await passFor(world.clock, tickets.ready);
   for (const amount of [0, -1, 1.5, NaN]) {
     assertThrows(() => tickets.take("x", amount), RangeError);
     assertThrows(() => tickets.add("x", amount), RangeError);

@@ -333,7 +333,7 @@ class EntryLog<T> extends Replicated
   entry(id: string): LogEntry<T> {
     // Not validated: the type holds if all nodes run matching programs.
     const value = this.replication.store.entries.live.get(id) as T;
-    return { id, value };
+    return { id, value: this.replication.values.read(value) };
   }
 
   async start(after: string): Promise<string | null> {

@@ -48,8 +48,6 @@ export interface AntiEntropyOptions {
   readonly draining: AbortSignal;
   /** True if nodes that know the same writes must hold the same entries. */
   readonly isVerified: boolean;
-  /** Returns true if a node accepts all values of this one: its limits may be lower. */
-  acceptsAll(id: string): boolean;
 }
 
 /** Brings this node up to date with another one. */
@@ -165,6 +163,8 @@ export class AntiEntropy {
   #isEmpty(): boolean {
     if (this.#hasSynced) return false;
     const { replicas, self } = this.#store;
+    // The vector leaves out retired runs, whose entries may be here.
+    if (replicas.retired.size > 0) return false;
     for (const [id, seq] of replicas.versionVector()) {
       if (id !== self.id && seq > 0) return false;
     }
@@ -203,12 +203,12 @@ export class AntiEntropy {
     const store = this.#store;
     const { low, high } = readDigest(reader);
     store.complete(new Map(), head.retired);
-    const { acceptsAll, diverged, isVerified } = this.#options;
+    const { diverged, isVerified } = this.#options;
     const { replicas } = store;
     // Writes that arrived after the question change the hash of this node.
     const isUnchanged = !replicas.isAhead &&
       isSame(asked, replicas.versionVector());
-    if (!isVerified || !isUnchanged || !acceptsAll(id)) return;
+    if (!isVerified || !isUnchanged) return;
     const own = store.entries.digest();
     if (own.low === low && own.high === high) {
       this.#diverged.delete(id);

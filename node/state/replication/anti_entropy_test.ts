@@ -72,7 +72,6 @@ class Cluster {
       fellBehind: () => {},
       draining: this.draining.signal,
       isVerified: true,
-      acceptsAll: () => true,
     });
   }
 

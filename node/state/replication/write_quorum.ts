@@ -24,7 +24,6 @@ import {
   writeHeld,
 } from "../wire/acknowledgement.ts";
 import type { Channel } from "./channel.ts";
-import { SMALL_VALUE } from "../store/entries.ts";
 import type { PeerProgress } from "./peer_progress.ts";
 import type { Store } from "../store/store.ts";
 import type { Call } from "../validation.ts";
@@ -93,8 +92,6 @@ export class WriteQuorum {
   readonly #merged = new Map<string, number>();
   /** Waiting writes by the number of replicas that they need. */
   readonly #queues = new Map<number, Queue>();
-  /** Keys of waiting writes that may be too large for some replicas, by sequence number. */
-  readonly #large = new Map<number, string>();
   #count = 0;
   /** The group that further writes of the same delta join. */
   #open: WriteGroup | null = null;
@@ -159,13 +156,7 @@ export class WriteQuorum {
     durability: Durability,
     timeout: number,
   ): Promise<void> {
-    const done = this.#join(seq, key, isDelete, durability, timeout);
-    if (this.#options.store.entries.isLarger(key, SMALL_VALUE)) {
-      this.#large.set(seq, key);
-      const end = (): void => void this.#large.delete(seq);
-      done.then(end, end);
-    }
-    return done;
+    return this.#join(seq, key, isDelete, durability, timeout);
   }
 
   /** Forgets a member that has left: writes no longer wait for it. */
@@ -312,24 +303,10 @@ export class WriteQuorum {
     if (replica !== self.id || seq > self.contiguousSeq) return;
     const isMember = this.#options.members.has(from);
     if (flag === MERGED && merged <= self.contiguousSeq && isMember) {
-      this.#merged.set(from, this.#withoutLarge(from, merged));
+      this.#merged.set(from, merged);
       this.membersChanged();
     }
-    this.heldBy(from, this.#withoutLarge(from, seq));
-  }
-
-  /**
-   * Returns the sequence number up to which a replica has all values. It also acknowledges
-   * the writes around a value that is too large for it.
-   */
-  #withoutLarge(from: string, seq: number): number {
-    const { progress, store } = this.#options;
-    const maxValue = progress.maxValueOf(from);
-    for (const [waiting, key] of this.#large) {
-      const isMissing = waiting <= seq && store.entries.isLarger(key, maxValue);
-      if (isMissing) return waiting - 1;
-    }
-    return seq;
+    this.heldBy(from, seq);
   }
 
   /** Resolves the groups at the heads of the queues that enough replicas hold. */

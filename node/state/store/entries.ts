@@ -170,12 +170,6 @@ export class Entries {
     return this.#large.get(key) ?? 0;
   }
 
-  /** Returns true if some value takes more than some bytes, `SMALL_VALUE` or more. */
-  hasLarger(than: number): boolean {
-    for (const size of this.#large.values()) if (size > than) return true;
-    return false;
-  }
-
   /** Returns the time of the write at a slot. */
   timeAt(slot: number): number {
     return this.#times[slot] ?? 0;

@@ -1,5 +1,5 @@
 import type { Head } from "../wire/state_messages.ts";
-import { type Entries, SMALL_VALUE } from "./entries.ts";
+import type { Entries } from "./entries.ts";
 import { KnownWrites } from "./known_writes.ts";
 
 /**
@@ -28,12 +28,9 @@ export class OldWrites {
   /** After the whole stream: drops the unseen entries whose writes the sender knew at its first page. Returns their number. */
   dropDeleted(first: Head): number {
     const entries = this.#entries;
-    // After a clock was set back, the retired runs can include this one, whose writes the sender never had.
-    const known = KnownWrites.of({ spans: first.spans, retired: [] });
+    const known = KnownWrites.of(first);
     let dropped = 0;
     for (const key of this.unseen) {
-      // A large value can also be missing because a node with a lower limit did not accept it.
-      if (entries.isLarger(key, SMALL_VALUE)) continue;
       if (entries.dropDeleted(entries.find(key), known)) dropped++;
     }
     return dropped;

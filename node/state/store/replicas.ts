@@ -155,11 +155,14 @@ export class Replicas {
       replica.incarnation >= self.incarnation;
     if (!isLater) return replica;
     if (replica !== self) this.forget(self);
-    this.self = this.intern(
-      replicaId(self.node, replica.incarnation + 1),
-      MAX_STORED_REPLICAS,
-    );
+    this.continueAfter(replica.incarnation);
     return replica;
+  }
+
+  /** Makes the present run the one after another run of this node, and returns it. */
+  continueAfter(incarnation: number): Replica {
+    const id = replicaId(this.self.node, incarnation + 1);
+    return this.self = this.intern(id, MAX_STORED_REPLICAS);
   }
 
   /** Forgets a replica without entries. */

@@ -86,6 +86,8 @@ export interface StoreOptions extends TransferServerOptions {
    * @default {they expire by the time of day, also if the clocks of nodes differ}
    */
   readonly expiryClock?: ExpiryClock;
+  /** Returns the size of the largest value that all other nodes accept, in bytes. */
+  readonly maxOfOthers?: () => number;
 }
 
 /** Counters of received messages. */
@@ -160,13 +162,14 @@ export class Store {
     this.replicas = entries.replicas;
     this.clock = new HybridClock(options.wallClock);
     const { clock } = this;
-    const { maxValue, wallClock } = options;
+    const { maxValue, maxOfOthers, wallClock } = options;
     this.log = new WriteLog({
       entries,
       clock,
       codec,
       wallClock,
       maxValue,
+      maxOfOthers,
     });
     this.server = new TransferServer(entries, codec, options);
     this.#write = emptyWrite(entries.replicas.self);

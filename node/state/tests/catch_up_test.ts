@@ -67,7 +67,10 @@ Deno.test("a pause is logged and fires resume before a read returns an old value
   await using world = virtualWorld();
   let slept = 0;
   const wallClock = (): number => START + world.clock.now() + slept;
-  const { node, log: lines } = world.add("a", { wallClock });
+  const { node, log: lines } = world.add("a", {
+    wallClock,
+    storage: memoryStorage(),
+  });
   const pauses: number[] = [];
   node.onSystem("resume", ({ pausedFor }) => pauses.push(pausedFor));
   const times = node.use("times", map<number>());

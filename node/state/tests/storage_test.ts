@@ -544,35 +544,18 @@ Deno.test("map() forgets a node that left before this one had read its storage",
   assert(a.cart.replication.isFirst);
 });
 
-Deno.test("state warns once that the storage of its node does not keep it, unless that cannot matter", async () => {
+Deno.test("state is kept in the storage of its node, except for presence", async () => {
   await using world = virtualWorld();
-  const lasting: Storage = { open: (name) => memoryStorage().open(name) };
-  const warningsOf = async (
-    id: string,
-    storage: Storage | undefined,
-  ): Promise<string[]> => {
-    const { node, log } = world.add(id, storage && { storage });
-    const flags = node.use("flags", map());
-    const own = node.use("own", map({ storage: memoryStorage() }));
-    node.use("online", presence("here"));
-    node.use("unwritten", map());
-    await passFor(
-      world.clock,
-      Promise.all([
-        flags.set("a", 1),
-        flags.set("b", 1),
-        own.set("a", 1),
-        node.use("cache", map()).set("a", 1, { ttl: 60_000 }),
-        node.use("visits", counter()).add(1),
-      ]),
-    );
-    return log.of("warn").map((line) =>
-      line.includes("is lost when the last node stops")
-        ? /flags|visits/.exec(line)?.[0] ?? line
-        : line
-    );
+  const disk = memoryStorage();
+  const opened = new Set<string>();
+  const storage: Storage = {
+    open: (table) => (opened.add(table.name), disk.open(table)),
   };
-  assertEquals(await warningsOf("a", lasting), ["flags", "visits"]);
-  assertEquals(await warningsOf("b", memoryStorage()), []);
-  assertEquals(await warningsOf("c", undefined), []);
+  const { node } = world.add("a", { storage });
+  node.use("online", presence("here"));
+  await passFor(world.clock, node.use("flags", map()).set("beta", 1));
+  await passFor(world.clock, node.close());
+  const flags = world.add("a", { storage }).node.use("flags", map());
+  await passFor(world.clock, flags.ready);
+  assertEquals([flags.get("beta"), [...opened]], [1, ["flags"]]);
 });

@@ -172,7 +172,6 @@ class Stores {
         fellBehind: () => {},
         draining: new AbortController().signal,
         isVerified: true,
-        acceptsAll: () => true,
       }),
     );
   }
