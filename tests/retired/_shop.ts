@@ -21,6 +21,7 @@ export class Account extends LogObject<string> {
     this.setAlarm(Date.UTC(2100, 0));
     return this.log.end;
   }
+  override onAlarm(): void {}
   fence(): number {
     return this.token;
   }

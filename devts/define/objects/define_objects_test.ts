@@ -34,6 +34,11 @@ class Account extends Book {
     this.add(n);
     this.add(-5);
   }
+  async addAndWait(n: number): Promise<void> {
+    this.add(1);
+    if (n < 0) throw new Error("negative");
+    await Promise.resolve();
+  }
   tryBoth(): void {
     this.add(1);
     assertThrows(() => this.add(-5));
@@ -80,6 +85,20 @@ testDefined(
     await app.accounts.get("b").tryBoth();
     assertEquals(await app.accounts.get("b").state(), [1, 1, 1]);
     assert(warnings.join().includes("threw after a change"));
+  },
+);
+
+testDefined(
+  "an async method that throws before its first await leaves no items, and no fields for the next call",
+  async ({ start, clock }) => {
+    const { app, sent } = await start({ accounts });
+    const account = app.accounts.get("a");
+    const [, state] = await Promise.all([
+      assertRejects(() => account.addAndWait(-1), Error, "negative"),
+      account.state(),
+    ]);
+    await clock.advance(0);
+    assertEquals([state.slice(0, 2), sent], [[0, 0], []]);
   },
 );
 

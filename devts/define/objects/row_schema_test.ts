@@ -185,10 +185,72 @@ Deno.test("a missing property is still refused by set, and by get unless it may 
   assertThrows(() => store.set("row", { a: 1 }), TypeError, '"b"');
 });
 
-Deno.test("set warns if a default will replace undefined", () => {
-  const { store, warnings } = storeOf(type({ a: "number | undefined = 1" }));
-  store.set("row", { a: undefined });
-  assert(warnings.join().includes("another value than was set"));
+Deno.test("set refuses undefined if a default would replace it", () => {
+  const { store } = storeOf(type({ a: "number | undefined = 1" }));
+  assertThrows(() => store.set("row", { a: undefined }), TypeError, "use null");
+});
+
+Deno.test("a row with a schema takes half a surrogate pair", () => {
+  const { store } = storeOf(z.object({ text: z.string() }));
+  store.set("row", { text: "a😀".slice(0, 2) });
+  assert(store.get<{ text: string }>("row")?.text.isWellFormed());
+});
+
+/** Sets values through a schema, and returns what the row then stores. */
+function storedAfter(
+  row: RowSchemas[string],
+  old: unknown,
+  ...values: unknown[]
+): unknown {
+  const { store } = storeOf(row, old);
+  for (const value of values) store.set("row", value);
+  return msgpackr().decode(store.bytesOf("row") ?? new Uint8Array());
+}
+
+Deno.test("a write keeps the fields that its schema hides, and deletes those that it shows", () => {
+  const item = z.object({ n: z.int() });
+  const schema = z.object({
+    note: z.string().optional(),
+    inner: item,
+    byName: z.map(z.string(), item),
+    items: z.array(item),
+  });
+  const whole = (n: number) => ({ n, tax: n });
+  const next = {
+    inner: { n: 9 },
+    byName: new Map([["a", { n: 9 }]]),
+    items: [{ n: 2 }, { n: 3 }, { n: 1 }],
+  };
+  const old = {
+    credit: 5,
+    note: "gone",
+    inner: whole(1),
+    byName: new Map([["a", whole(1)], ["b", whole(2)]]),
+    items: [whole(1), whole(2)],
+  };
+  assertEquals(storedAfter(schema, old, next, { ...next, items: [{ n: 2 }] }), {
+    credit: 5,
+    inner: { n: 9, tax: 1 },
+    byName: new Map([["a", { n: 9, tax: 1 }]]),
+    items: [whole(2)],
+  });
+  assertThrows(
+    () => storedAfter(schema, old, { ...next, items: [{ n: 1 }, { n: 4 }] }),
+    TypeError,
+    "would erase fields of a changed array item",
+  );
+});
+
+Deno.test("a write drops the fields that a migration removes or the schema converts", () => {
+  const schema = z.object({ name: z.string() });
+  const renaming = z.looseObject({})
+    .transform(({ title, name }) => ({ name: title ?? name }));
+  const old = { name: "a", title: "old" };
+  assertEquals(storedAfter(renaming, old, { name: "b" }), { name: "b" });
+  const migrations = [(value: object) => value];
+  const stored = storedAfter({ schema, migrations }, old, { name: "b" });
+  assert(!Deno.inspect(stored).includes("title"));
+  assertEquals(storedAfter(schema, { title: 1 }, { name: "b" }), { name: "b" });
 });
 
 Deno.test("a promise in the result of any migration is refused", () => {
@@ -215,24 +277,16 @@ Deno.test("a migration that is a generator is refused", () => {
   assertThrows(() => store.get("row"), TypeError, "must not be a generator");
 });
 
-Deno.test("a doubtful migration warns, and one that changes its argument does not", () => {
+Deno.test("a read fails if a migration returns nothing or is random, but not if it changes its argument", () => {
   const schema = z.object({ n: z.number() }).default({ n: 0 });
+  const read = (migrate: (old: { n: number }) => unknown) => (): unknown =>
+    storeOf({ schema, migrations: [migrate] }, { n: 4 }).store.get("row");
   let last = 0;
-  for (
-    const [migrate, n, texts] of [
-      [() => ({ n: ++last }), 1, ["at each read"]],
-      [() => {}, 0, ["returned undefined"]],
-      [(old: { n: number }) => Object.assign(old, { n: old.n * 100 }), 400, []],
-    ] as const
-  ) {
-    const { store, warnings } = storeOf(
-      { schema, migrations: [migrate] },
-      { n: 4 },
-    );
-    assertEquals(store.get("row"), { n });
-    assertEquals(warnings.length, texts.length);
-    assert(texts.every((text) => warnings.join().includes(text)));
-  }
+  assertThrows(read(() => ({ n: ++last })), TypeError, "at each read");
+  assertThrows(read(() => {}), TypeError, "returned undefined");
+  assertEquals(read((old) => Object.assign(old, { n: old.n * 100 }))(), {
+    n: 400,
+  });
 });
 
 Deno.test("a refinement of Zod that throws is not called asynchronous", () => {

@@ -33,6 +33,7 @@ class Stock extends DefinedObject<{ bonus: number }> {
   wake() {
     this.setAlarm(Date.now() + HOUR);
   }
+  override onAlarm() {}
   async recount() {
     await Promise.resolve();
     return 1;

@@ -149,24 +149,21 @@ testDefined(
 );
 
 testDefined(
-  "mount() warns of each definition of another copy of devts, and skips it",
-  async ({ newNode, warnings }) => {
+  "mount() refuses a definition of another copy of devts",
+  async ({ newNode }) => {
     const copy: typeof import("../definition.ts") = await import(
       import.meta.resolve("../definition.ts?copy")
     );
     const foreign = (name: string): Definition<unknown, unknown> =>
       copy.definitionOf({ name, use: () => fail(`${name} has started`) });
     const billing = foreign("billing");
-    const group = { audit: foreign("audit") };
-    const app = mount(newNode(), { mails, billing, alias: billing, group });
-    assertEquals(Object.keys(app), ["mails"]);
-    assertEquals(Object.keys(mount(newNode(), { billing })), []);
-    assertEquals(
-      warnings.map((line) =>
-        /skips "(\w+)", which another copy/.exec(line)?.[1]
-      ),
-      ["billing", "audit", "billing"],
-    );
+    for (const features of [{ mails, billing }, { mails, all: { billing } }]) {
+      assertThrows(
+        () => mount(newNode(), features),
+        TypeError,
+        'another copy of devts has defined "billing"',
+      );
+    }
   },
 );
 

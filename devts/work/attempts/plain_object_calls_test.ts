@@ -48,25 +48,21 @@ async function start(isRemote: boolean) {
     addAtomically(n: number): void {
       this.store.transaction(() => this.add(n));
     }
-    // deno-lint-ignore require-await -- applications write such methods
     async addAndFail(): Promise<void> {
       this.add(1);
-      this.check(-1);
+      this.check(await -1);
     }
-    // deno-lint-ignore require-await -- as above
     async appendAndFail(): Promise<void> {
       this.append(1);
-      this.check(-1);
+      this.check(await -1);
     }
-    // deno-lint-ignore require-await -- as above
     async removeAndFail(): Promise<void> {
       this.remove(1);
-      this.check(-1);
+      this.check(await -1);
     }
-    // deno-lint-ignore require-await -- as above
     async passAndFail(): Promise<void> {
       this.pass(1);
-      this.check(-1);
+      this.check(await -1);
     }
     async keep(): Promise<void> {
       this.store.transaction(() => {

@@ -92,6 +92,22 @@ async function start() {
     async tolerate(n: number): Promise<void> {
       await this.soon(n, "row").catch(() => new Promise(() => {}));
     }
+    /** Calls `soon` in some place, and catches its error. */
+    async catchOwn(n: number, place: string): Promise<void> {
+      if (place === "after an await") await null;
+      const work = async (): Promise<unknown> =>
+        await this.#act(3, "own error");
+      this.book(n);
+      const failed = place === "in exclusive"
+        ? this.exclusive(work)
+        : this.soon(3, "own error");
+      await assertRejects(() => failed, RangeError);
+    }
+    async throwAfterAwait(n: number): Promise<void> {
+      this.book(n);
+      await null;
+      throw new RangeError("too late");
+    }
     async early(n: number): Promise<unknown> {
       this.book(n);
       await new Promise<void>((resolve) => clock.after(1, resolve));
@@ -199,7 +215,7 @@ for (const method of ["now", "soon"] as const) {
     await bank.assertBooked([1, 2, 4, 6, 8, 10, 12, 14, 16]);
   });
 
-  Deno.test(`the own error of ${kind} undoes ${method === "now" ? "it" : "nothing"}`, async () => {
+  Deno.test(`the own error of ${kind} undoes it`, async () => {
     await using bank = await start();
     const calls = [
       bank.ada[method](2, "own error"),
@@ -208,9 +224,20 @@ for (const method of ["now", "soon"] as const) {
     await bank.clock.settle(
       Promise.all(calls.map((call) => assertRejects(() => call))),
     );
-    await bank.assertBooked(method === "now" ? [1] : [1, 2, 3]);
+    await bank.assertBooked([1]);
   });
 }
+
+Deno.test("a throw before the first await undoes only that function, and a later one nothing", async () => {
+  await using bank = await start();
+  const { ada, clock } = bank;
+  await clock.settle(ada.catchOwn(4, "at the start"));
+  await clock.settle(ada.catchOwn(5, "after an await"));
+  await clock.settle(ada.catchOwn(6, "in exclusive"));
+  await assertRejects(() => clock.settle(ada.deep(3, "own error", 20)));
+  await assertRejects(() => clock.settle(ada.throwAfterAwait(7)));
+  await bank.assertBooked([1, 4, 5, 6, 7]);
+});
 
 Deno.test("a refusal undoes an async method that gets a new instance while later calls wait", async () => {
   await using bank = await start();
@@ -243,7 +270,7 @@ Deno.test("later calls wait while a refusal passes through helpers, but not for 
   const refused = assertRejects(() => bank.ada.deep(2, "row", 20));
   bank.ada.tolerate(3).catch(() => {});
   await bank.clock.settle(Promise.all([refused, bank.ada.book(4)]));
-  await bank.assertBooked([1, 3, 4]);
+  await bank.assertBooked([1, 4]);
 });
 
 Deno.test("a refusal undoes an async method that has waited behind one that awaits", async () => {

@@ -211,7 +211,8 @@ export abstract class KeyedObject<E = unknown> extends Publishing {
 
   /**
    * Sets the time at which `onAlarm` is called, in ms since 1970, or deletes it with `null`. An object
-   * has one alarm. It is stored with the changes of this moment.
+   * has one alarm. It is stored with the changes of this moment, or in `onAlarm` once that hook has succeeded. The class
+   * must have an `onAlarm`.
    *
    * @example
    * ```ts ignore
@@ -258,7 +259,8 @@ export abstract class KeyedObject<E = unknown> extends Publishing {
    * Runs at the time of the alarm, at least once. It starts after the changes before it are committed, and never
    * while an earlier call runs.
    *
-   * If it throws, it is retried with backoff, unless the alarm was changed. If it crashes its process, the pauses
+   * If it throws, it is retried with backoff, unless it has deleted the alarm, or another call has changed that.
+   * If it crashes its process, the pauses
    * grow to an hour. It has no time limit, but `slowHooks` counts a call that takes longer than `timeout`. If the
    * next alarm is also overdue by that time, the node reports a failure.
    *

@@ -9,11 +9,21 @@ import { KeyStore } from "./store/key_store.ts";
 
 type AnyClass = ObjectClass<KeyedObject<never>>;
 
+const ORIGINAL = Symbol("original");
+
+// deno-lint-ignore ban-types -- a method of the application
+type Method = Function & { readonly [ORIGINAL]?: Method };
+
 const subclasses = new WeakMap<AnyClass, AnyClass>();
 
-/** Returns the subclass in which each remote method that is not `async` is a transaction of its own. */
+/** Returns the subclass in which each remote method is a transaction of its own, until its first `await`. */
 export function undoableClass(Class: AnyClass): AnyClass {
   return subclasses.getOrInsertComputed(Class, subclassOf);
+}
+
+/** Returns the method for a call from outside. The owner undoes that itself, and a wrapper would delay its result. */
+export function unwrapped(method: Method): Method {
+  return method[ORIGINAL] ?? method;
 }
 
 function subclassOf(Class: AnyClass): AnyClass {
@@ -21,8 +31,8 @@ function subclassOf(Class: AnyClass): AnyClass {
     static {
       Object.defineProperty(this, "name", { value: Class.name });
       for (const name of remoteMethods(Class)) {
-        if (isAsync(Class.prototype[name])) continue;
-        Object.defineProperty(this.prototype, name, undoable(Class, name));
+        const wrap = isAsync(Class.prototype[name]) ? undoableAsync : undoable;
+        Object.defineProperty(this.prototype, name, wrap(Class, name));
       }
     }
   };
@@ -40,4 +50,16 @@ function undoable(Class: AnyClass, name: string): PropertyDescriptor {
       return store instanceof KeyStore ? store.undo.atomic(run) : run();
     },
   };
+}
+
+function undoableAsync(Class: AnyClass, name: string): PropertyDescriptor {
+  function value(this: KeyedObject | undefined, ...args: unknown[]): unknown {
+    const store = this?.store;
+    const run = (): unknown => Reflect.apply(Class.prototype[name], this, args);
+    return store instanceof KeyStore ? store.undo.attempt(run) : run();
+  }
+  value[ORIGINAL] = Class.prototype[name];
+  // `isAsync` must still recognize it. The keyword would delay each result by further microtasks.
+  Object.setPrototypeOf(value, Object.getPrototypeOf(Class.prototype[name]));
+  return { writable: true, value };
 }

@@ -2,7 +2,7 @@
 import type { Clock } from "@devts/routing";
 import type { Scope } from "../../behaviours/scope.ts";
 import { internalsOf } from "../../behaviours/scope_internals.ts";
-import { CallSite, see, thrownAt } from "../../common/call_sites.ts";
+import { see, thrownAt } from "../../common/call_sites.ts";
 import { quoted } from "../../common/options.ts";
 import type { Thrown } from "../../common/tracer.ts";
 import { warnEvery, warnOnce } from "../../common/warnings.ts";
@@ -53,26 +53,8 @@ export function warnOfChanges(
     scope,
     `throw ${method}`,
     () =>
-      `${method}() of ${Class.name} threw after a change, and that change stays; check first, or put the change and the throw into this.store.transaction(). To keep a change on purpose, make it in a transaction that ends before the throw${
+      `${method}() of ${Class.name} threw after a change and an \`await\`, and that change stays; check first, or put the change and the throw into this.store.transaction(). To keep a change on purpose, make it in a transaction that ends before the throw${
         see(error instanceof Error ? thrownAt(error) : null)
-      }`,
-  );
-}
-
-/** Warns of a method that overwrites a change that it has not read. */
-export function warnOfLostUpdate(
-  { scope }: WarningContext,
-  title: string,
-  row: string,
-): void {
-  warnOnce(
-    scope,
-    "lost update",
-    () =>
-      `a method of ${title} overwrites the row ${
-        quoted(row)
-      }, which another call has changed since the method read it; read the row after the last \`await\`, or use this.exclusive() in each method that changes it${
-        see(new CallSite().line())
       }`,
   );
 }
@@ -165,18 +147,6 @@ export function warnOfCrowdedResults(
 ): void {
   misused(
     `${title} has too many results of calls with an idempotencyKey, and deletes those of steps that may still run again; call it with step.call(), or with the publish of the step`,
-  );
-}
-
-/** Warns of a class that sets alarms, but has no handler. */
-export function warnOfMissingOnAlarm(
-  { scope, Class }: WarningContext,
-  title: string,
-): void {
-  warnOnce(
-    scope,
-    "no onAlarm",
-    `the alarm of ${title} does nothing: ${Class.name} has no method onAlarm(); add one`,
   );
 }
 

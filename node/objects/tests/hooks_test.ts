@@ -59,15 +59,15 @@ Deno.test("each failure of a published call reaches the error tracker", async ()
   ]);
 });
 
-Deno.test("the log says that a failed alarm is not retried once it has set the next one", async () => {
+Deno.test("the log says that a failed alarm is not retried once another call has set the next one", async () => {
   await using world = virtualWorld();
   let runs = 0;
   class Report extends KeyedObject {
-    plan(): void {
-      this.setAlarm(PAST);
+    plan(at = PAST): void {
+      this.setAlarm(at);
     }
     override async onAlarm(): Promise<void> {
-      if (++runs === 2) this.setAlarm(Date.UTC(2100, 0));
+      if (++runs === 2) await all.get("ada").plan(Date.UTC(2100, 0));
       await Promise.reject(new Error("HTTP 503"));
     }
   }

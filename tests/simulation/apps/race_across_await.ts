@@ -7,10 +7,10 @@ export const twins: Twins = async (isCorrect, simulate) => {
   class Seat extends DefinedObject<ReturnType<typeof env>> {
     async buy(order: string): Promise<boolean> {
       const early = isCorrect ? await this.env.price() : null;
-      const owner = this.store.get("owner");
+      const [owner] = this.store.list("sold/");
       if (owner) return owner === order;
       this.store.set("price", early ?? await this.env.price());
-      this.store.set("owner", order);
+      this.store.append("sold/", order);
       return true;
     }
   }

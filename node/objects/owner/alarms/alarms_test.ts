@@ -1,4 +1,9 @@
-import { assertEquals, assertLess, assertMatch } from "@std/assert";
+import {
+  assertEquals,
+  assertLess,
+  assertMatch,
+  assertRejects,
+} from "@std/assert";
 import type { Clock } from "@devts/routing";
 import { pass, passFor, passUntil } from "../../../tests/_support.ts";
 import { virtualWorld } from "../../../tests/_world.ts";
@@ -67,23 +72,57 @@ Deno.test("while onAlarm runs, `alarm` is null, and the next alarm waits for it"
   assertEquals(steps, ["starts with null", "ends", "starts with null", "ends"]);
 });
 
-Deno.test("an alarm of a class without onAlarm is a warning, once", async () => {
+Deno.test("a class without onAlarm can set no alarm, and keeps a stored one for the next deploy", async () => {
   await using world = virtualWorld();
   const { clock } = world;
-  const { node, log } = world.add("a", { wallClock: () => clock.now() });
-  class Reminder extends KeyedObject {
-    start(): void {
-      this.setAlarm(clock.now() + 100);
+  const options = { registers: memoryRegisters(), storage: memoryStorage() };
+  class Mute extends KeyedObject {
+    set(at: number): void {
+      this.setAlarm(at);
+    }
+  }
+  const deploy = () => world.add("a", { wallClock: () => clock.now() });
+  const { node: first } = deploy();
+  const bell = first.use("bells", objects(Bell, options)).get("one");
+  await passFor(clock, bell.set(clock.now() + MINUTE));
+  await passFor(clock, first.close());
+  const { node: second, log } = deploy();
+  const mute = second.use("bells", objects(Mute, options)).get("two");
+  await assertRejects(() => passFor(clock, mute.set(1)), Error, "no method");
+  await pass(clock, 2 * MINUTE);
+  assertMatch(log.of("warn").join(), /Cannot fire the alarm of Mute "one"/);
+  await passFor(clock, second.close());
+  const bells = deploy().node.use("bells", objects(Bell, options));
+  await pass(clock, MINUTE);
+  assertEquals(await passFor(clock, bells.get("one").firings()), 1);
+});
+
+Deno.test("an async onAlarm that sets the next alarm and then throws is retried", async () => {
+  await using world = virtualWorld();
+  const { clock } = world;
+  const { node } = world.add("a", { wallClock: () => clock.now() });
+  const seen: (number | null)[] = [];
+  const next = clock.now() + 60 * MINUTE;
+  class Daily extends Bell {
+    time(): number | null {
+      return this.alarm;
+    }
+    override async onAlarm(): Promise<void> {
+      this.setAlarm(next);
+      await new Promise<void>((done) => void clock.after(10, done));
+      if (seen.push(this.alarm) === 1) throw new Error("no connection");
     }
   }
   const options = { registers: memoryRegisters(), storage: memoryStorage() };
-  const reminders = node.use("reminders", objects(Reminder, options));
-  for (const key of ["a", "b"]) {
-    await passFor(clock, reminders.get(key).start());
-  }
-  await pass(clock, 1_000);
-  assertEquals(log.of("warn").length, 1);
-  assertMatch(log.of("warn").join(), /Reminder has no method onAlarm\(\)/);
+  const daily = node.use("daily", objects(Daily, options)).get("report");
+  await passFor(clock, daily.set(clock.now() + 100));
+  await pass(clock, MINUTE);
+  assertEquals(
+    [seen, await passFor(clock, daily.time())],
+    [[next, next], next],
+  );
+  await pass(clock, 59 * MINUTE + 5);
+  await passUntil(clock, () => seen.length > 2);
 });
 
 Deno.test("alarms that came due during downtime fire a few at a time, and their objects are evicted", async () => {

@@ -7,7 +7,8 @@
  *                    new calls wait                         and is committed
  * ```
  *
- * The time stays stored while it fires, so that the next owner fires it again after a crash.
+ * The time stays stored while it fires, so that the next owner fires it again after a crash. So the next alarm that
+ * an `async onAlarm` sets replaces it only once that hook has succeeded.
  */
 import type { RepeatReason, Repeats } from "../../../behaviours/repeats.ts";
 import { outsideRequest } from "../../../common/async_context.ts";
@@ -19,11 +20,7 @@ import { clearLosses, countAlarm, hasLosses } from "./alarm_losses.ts";
 import type { KeyStore } from "../store/key_store.ts";
 import { refusal } from "../store/undo_log.ts";
 import type { ObjectCode } from "../object_code.ts";
-import {
-  reportFailure,
-  type WarningContext,
-  warnOfMissingOnAlarm,
-} from "../warnings.ts";
+import { reportFailure, type WarningContext } from "../warnings.ts";
 
 /** Earlier alarms are not times in ms since 1970, unless the clock of the node is as early. */
 const FIRST_ALARM = Date.UTC(2000, 0, 1);
@@ -75,6 +72,8 @@ export class ObjectAlarm {
   #isFiring = false;
   /** `true` while `time` is that of the running `onAlarm`. */
   #isSpent = false;
+  /** The time that the running `onAlarm` has set, in ms since 1970; otherwise 0. */
+  #planned = 0;
   /** `true` until the first alarm, if an earlier owner has left one. It may have crashed that owner. */
   #isInherited: boolean;
   /** Is created when the object asks for its signal. */
@@ -102,7 +101,7 @@ export class ObjectAlarm {
 
   /** The alarm as the application sees it. */
   get next(): number | null {
-    return this.#isSpent ? null : this.time || null;
+    return this.#isSpent ? null : this.#planned || this.time || null;
   }
 
   get drainSignal(): AbortSignal {
@@ -128,12 +127,19 @@ export class ObjectAlarm {
     if (this.#isFiring) this.#countRepeat();
   }
 
-  /** @throws {RangeError} If `at` is no time in ms since 1970. */
-  set(at: number | null): void {
+  /**
+   * @param method The method or hook that sets it, if that may await.
+   * @throws {RangeError | TypeError} If `at` is no time in ms since 1970, or the class has no `onAlarm`.
+   */
+  set(at: number | null, method?: object): void {
     const { store } = this.#object;
     const time = at === null ? 0 : this.#checked(at);
     if (store.undo.isOpen) this.#remember();
+    const isOfHook = (this.#isSpent || this.#planned > 0) &&
+      method === this.#code.created?.onAlarm;
     this.#isSpent = false;
+    this.#planned = isOfHook ? time : 0;
+    if (this.#planned > 0) return;
     if (time === this.time || !this.restore(time)) return;
     if (time === 0) clearLosses(store);
   }
@@ -162,7 +168,7 @@ export class ObjectAlarm {
     const isCut = this.#object.isGone || quorum.isLost;
     if (this.time !== 0 && !isCut && !traitsOf(Class)) {
       warn(
-        `onAlarm of ${this.#object.title} is not retried, as another alarm has replaced this one. To get a retry, set the next alarm after the work`,
+        `onAlarm of ${this.#object.title} is not retried, as another call has replaced its alarm`,
       );
     }
     return true;
@@ -181,7 +187,7 @@ export class ObjectAlarm {
         `: ${at} is in ${year}; write a time in ms, such as ${example}`,
       );
     }
-    this.#warnWithoutHook();
+    this.#checkHook("set");
     return time;
   }
 
@@ -193,10 +199,12 @@ export class ObjectAlarm {
   #remember(): void {
     const { time, isChanged } = this;
     const isSpent = this.#isSpent;
+    const planned = this.#planned;
     this.#object.store.undo.add(() => {
       this.time = time;
       this.isChanged = isChanged;
       this.#isSpent = isSpent;
+      this.#planned = planned;
     });
   }
 
@@ -252,7 +260,8 @@ export class ObjectAlarm {
     try {
       // Its constructor may read the alarm.
       this.#code.instance();
-      this.#warnWithoutHook();
+      // The alarm stays, as a later version of the class may have set it.
+      this.#checkHook("fire");
       const { cold } = object.store;
       const at = this.time;
       // A call that ran meanwhile may have set another alarm.
@@ -272,6 +281,7 @@ export class ObjectAlarm {
       return false;
     } finally {
       this.#isFiring = this.#isSpent = false;
+      this.#planned = 0;
     }
   }
 
@@ -289,7 +299,13 @@ export class ObjectAlarm {
     // In one version with the changes of the method, if it has no `await`.
     this.#clearLosses();
     if (this.#isSpent) this.set(null);
+    else if (this.#planned > 0) this.#applyPlanned();
     this.#object.flush();
+  }
+
+  #applyPlanned(): void {
+    if (this.#planned !== this.time) this.restore(this.#planned);
+    this.#planned = 0;
   }
 
   /** Returns true if a crash now would fire the alarm of an application again on the same rows. Unwritten ones commit with its end. */
@@ -317,8 +333,12 @@ export class ObjectAlarm {
     });
   }
 
-  #warnWithoutHook(): void {
+  #checkHook(verb: "set" | "fire"): void {
     if (this.#code.created?.onAlarm !== KeyedObject.prototype.onAlarm) return;
-    warnOfMissingOnAlarm(this.#context, this.#object.title);
+    throw refusal(
+      new TypeError(
+        `Cannot ${verb} the alarm of ${this.#object.title}: ${this.#context.Class.name} has no method onAlarm(); add one`,
+      ),
+    );
   }
 }

@@ -1,7 +1,6 @@
-import { assertEquals, assertMatch, assertThrows } from "@std/assert";
+import { assertEquals, assertThrows, fail } from "@std/assert";
 import type { Codec } from "@devts/protocol";
 import { msgpackr } from "@devts/protocol/msgpackr";
-import { Log } from "../../../tests/_support.ts";
 import { KeyStore, type RowRange } from "./key_store.ts";
 import { WriteNumbers } from "../../replication/write_numbers.ts";
 
@@ -33,30 +32,45 @@ Deno.test("KeyStore refuses rows above 1 GiB in total, but still replaces and de
   assertEquals([store.get("0"), store.get("more")], [2, 3]);
 });
 
-Deno.test("KeyStore warns that clear ignores a prefix", () => {
-  const logger = new Log();
+function newStore(): KeyStore {
   const numbers = new WriteNumbers(1, { now: 0 });
-  const store = new KeyStore(ROOM, {
-    codec: msgpackr(),
-    maxRow: 100,
-    numbers,
-    logger,
-  });
+  return new KeyStore(ROOM, { codec: msgpackr(), maxRow: 100, numbers });
+}
+
+Deno.test("KeyStore refuses to clear a prefix", () => {
+  const store = newStore();
   store.set("name", 1);
-  store.clear("item/");
-  assertEquals(store.get("name"), undefined);
-  assertMatch(logger.of("warn").join(), /all rows of Room "lobby"/);
+  assertThrows(() => store.clear("item/"), TypeError, "takes no argument");
+  assertEquals(store.get("name"), 1);
+});
+
+Deno.test("KeyStore refuses a bound that lacks the prefix", () => {
+  const store = newStore();
+  for (const name of ["a", "e"]) store.set(`p/${name}`, name);
+  for (const range of [{ before: "d" }, { after: "d" }]) {
+    assertThrows(() => store.list("p/", range), TypeError, 'write "p/d"');
+  }
+  assertEquals(store.list("p/", { after: "", before: "p/d" }), ["a"]);
+  assertEquals(store.list("p/", { after: "p/a", before: "\uFFFF" }), ["e"]);
+});
+
+Deno.test("KeyStore returns the same value before and after a load", () => {
+  const [store, loaded] = [newStore(), newStore()];
+  const half = "Hello 😀".slice(0, -1);
+  for (const value of [half, { half }, -0, 5n, NaN, null]) {
+    store.set("row", value);
+    loaded.restore("row", store.bytesOf("row") ?? fail());
+    assertEquals(
+      Deno.inspect(store.get("row")),
+      Deno.inspect(loaded.get("row")),
+    );
+    assertEquals(store.get("row"), loaded.get("row"));
+  }
+  assertThrows(() => store.set(half, 1), TypeError, "surrogate");
 });
 
 Deno.test("KeyStore returns each range in order, after any changes", () => {
-  const store = new KeyStore(
-    ROOM,
-    {
-      codec: msgpackr(),
-      maxRow: 100,
-      numbers: new WriteNumbers(1, { now: 0 }),
-    },
-  );
+  const store = newStore();
   let state = 1;
   const random = (end: number): number => {
     state = (Math.imul(state, 1_103_515_245) + 12_345) >>> 0;
@@ -85,6 +99,6 @@ Deno.test("KeyStore returns each range in order, after any changes", () => {
       name.startsWith(prefix) && name > after && name < before
     ).sort().slice(0, first);
     const expected = all.slice(Math.max(0, all.length - last));
-    assertEquals(store.list(prefix, range), expected);
+    assertEquals(store.names(prefix, range), expected);
   }
 });
