@@ -26,7 +26,7 @@ import { Jobs } from "./jobs.ts";
 import { PREFIX } from "./keys.ts";
 import { type Lease, type Lock, Locks } from "./locks.ts";
 import { areInMemory, memoryRegisters } from "./memory.ts";
-import { type MemoryEvents, noticeOtherMemories } from "./other_memories.ts";
+import { type MemoryEvents, withoutOtherMemories } from "./other_memories.ts";
 import { canDecide } from "./paxos/membership.ts";
 import type { OwnRegisters, Registers } from "./registers.ts";
 import { Room, withRoom } from "./room.ts";
@@ -189,7 +189,6 @@ function create(
     scope.on("time", scope.wallClock);
   }
   if (typeof registers === "object") {
-    noticeOtherMemories(scope, registers);
     return new NodeCoordination(scope, counters, registers, ttl);
   }
   // The proposer may be the node whose locks others wait for, and has to be replaced first.
@@ -307,11 +306,13 @@ class NodeCoordination implements Coordination {
     this.own = own;
     this.#scope = scope;
     const background = this.#background = internalsOf(scope).work;
-    const room = new Room(clock, registers, [
-      () => this.#locks.clean(),
-      () => this.#jobs.forgetOldest(),
-    ]);
-    const roomy = withRoom(registers, (...args) => room.make(...args));
+    const room = new Room(clock, registers, () => this.#locks.clean());
+    const roomy = withRoom(
+      areInMemory(registers)
+        ? withoutOtherMemories(scope, registers)
+        : registers,
+      (key) => room.make(key),
+    );
     this.registers = roomy;
     this.#values = new Values(roomy, scope.codec, PREFIX.value, counters);
     const database = databaseOf(own);
@@ -327,8 +328,6 @@ class NodeCoordination implements Coordination {
       registers: roomy,
       clock,
       locks,
-      counters,
-      logger: scope.logger,
       background,
       scope,
       closedError: () => this.#closedError(),
@@ -399,7 +398,7 @@ class NodeCoordination implements Coordination {
 
   tryLock(name: string): Promise<Lock | null> {
     return this.#scope.needsAwait(
-      this.#call(() => this.#locks.attempt(PREFIX.lock + name)),
+      this.#call(() => this.#locks.tryAcquire(PREFIX.lock + name)),
     );
   }
 

@@ -6,6 +6,7 @@ import { CoordinationError } from "./errors.ts";
 import type { Lease } from "./locks.ts";
 import { memoryRegisters } from "./memory.ts";
 import type { Registers } from "./registers.ts";
+import type { Registers } from "./registers.ts";
 import type { Coordination } from "./types.ts";
 
 /** Two nodes that agree by registers in memory, in virtual time. */
@@ -141,10 +142,11 @@ test("a job runs on one node for each due time", async ({ ada, bob }, wait) => {
   assertEquals(ran.length, 2);
 });
 
-test("a job that throws is done", async ({ ada, bob }, wait) => {
+test("a job that throws is not done", async ({ ada, bob }, wait) => {
   const fail = () => Promise.reject(new Error("no paper"));
   await assertRejects(() => wait(ada.once("report", fail)), Error, "no paper");
-  assertEquals(await wait(bob.once("report", fail)), false);
+  assertEquals(await wait(bob.once("report", () => {})), true);
+  assertEquals(await wait(ada.once("report", fail)), false);
 });
 
 test("values change by version", async ({ ada, bob }, wait) => {
@@ -379,3 +381,31 @@ test(
     assertEquals(log, ["ada has ended", "bob leads"]);
   },
 );
+
+for (const ahead of [0, 60_000]) {
+  Deno.test(`the first tryLock of a node whose clock is ${ahead} ms ahead gets the lock of a failed holder, but of no other`, async () => {
+    await using world = virtualWorld();
+    const { clock } = world;
+    const registers = memoryRegisters();
+    let isUp = true;
+    const mortal: Registers = {
+      ...registers,
+      change: (...change) =>
+        isUp ? registers.change(...change) : Promise.reject(new Error("down")),
+    };
+    const start = (id: string, registers: Registers, lead = ahead) =>
+      world.add(id, { wallClock: () => 1e12 + clock.now() + lead }).node
+        .use("one", coordination({ registers }));
+    const held = await start("first", mortal, 0).tryLock("export");
+    await pass(clock, 30_000);
+    const second = start("second", registers);
+    assertEquals(await passFor(clock, second.tryLock("export")), null);
+    // It knows the clock of the holder now, and needs no time.
+    assertEquals(await second.tryLock("export"), null);
+    assert(held?.isHeld);
+    isUp = false;
+    await pass(clock, 15_000);
+    const third = start("third", registers);
+    assert(await passFor(clock, third.tryLock("export")));
+  });
+}

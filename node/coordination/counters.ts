@@ -10,8 +10,6 @@ export interface CoordinationCounters {
   readonly lostSessions: number;
   /** Number of times that the storage of the votes failed. */
   readonly storageErrors: number;
-  /** Number of names of past jobs that this node deleted early, as there was no room. */
-  readonly forgottenJobs: number;
   /** Number of voters that this node does not reach now. */
   readonly missingVoters: number;
 }
@@ -29,7 +27,6 @@ export function newCounts(): Counts {
     refusedChanges: 0,
     lostSessions: 0,
     storageErrors: 0,
-    forgottenJobs: 0,
     missingVoters: 0,
   };
 }

@@ -4,16 +4,12 @@
  */
 import { dateOf } from "../common/temporal.ts";
 import type { Clock } from "@devts/routing";
-import { warnEvery } from "../common/warnings.ts";
 import type { ClusterTime } from "./cluster_time.ts";
 import type { BackgroundWork } from "../behaviours/background_work.ts";
 import type { Scope } from "../behaviours/scope.ts";
 import { MAX_DRIFT } from "../state/hlc.ts";
-import type { Logger } from "../types.ts";
-import type { Counts } from "./counters.ts";
 import { CoordinationError } from "./errors.ts";
 import { forEachOf } from "./for_each_of.ts";
-import { JobFailures } from "./job_failures.ts";
 import { BEGUN, isTime, recordOf, renewed, timeOf } from "./job_record.ts";
 import { PREFIX } from "./keys.ts";
 import {
@@ -33,16 +29,10 @@ const DAY = 86_400_000;
 const KEPT = 30 * DAY;
 /** Maximum time by which a run may be in the future, in ms. */
 const MAX_AHEAD = 7 * DAY;
-/** Part of the names that are deleted if there is no room. */
-const FORGOTTEN_PART = 1 / 4;
-/** Minimum number of them. The registers keep the keys of the last 64 deletions. */
-const MIN_FORGOTTEN = 128;
 /** Time for which a node tries to store the end of a run, in ms. */
 const MAX_STORING = 60_000;
 /** Interval between two attempts, in ms. */
 const STORING_INTERVAL = 500;
-/** Minimum time between two warnings, in ms. */
-const WARN_INTERVAL = 3_600_000;
 
 /** The parts of a coordination that its jobs use. */
 export interface JobsContext {
@@ -52,8 +42,6 @@ export interface JobsContext {
   /** The records, by the name of the job. */
   readonly records: Values;
   readonly time: ClusterTime;
-  readonly counters: Counts;
-  readonly logger: Logger;
   readonly background: BackgroundWork;
   readonly scope: Pick<Scope, "signal" | "draining">;
   closedError(): CoordinationError;
@@ -69,11 +57,9 @@ interface PastJob {
 /** Runs jobs, and deletes the records of those that nobody needs. */
 export class Jobs {
   readonly #context: JobsContext;
-  readonly #failures: JobFailures;
 
   constructor(context: JobsContext) {
     this.#context = context;
-    this.#failures = new JobFailures(context);
   }
 
   /** Runs a job as {@linkcode Coordination.once} does. */
@@ -96,10 +82,7 @@ export class Jobs {
       if (stop.aborted) throw this.#context.closedError();
       const since = locks.hints(key);
       const done = await this.#isDone(name, run).catch(nullIfTemporary);
-      if (done) {
-        await this.#failures.skipped(name, run);
-        return false;
-      }
+      if (done) return false;
       const lock = done === null
         ? null
         : await locks.attempt(key).catch(nullIfTemporary);
@@ -129,17 +112,15 @@ export class Jobs {
       if (begun === null) return false;
       const [result] = await Promise.allSettled([
         (async () => await work(lease))(),
-        this.#failures.delete(name),
       ]);
       const hasFailed = result.status === "rejected";
       const hasEnded = !lock.isHeld || stop.aborted;
       const isStopped = hasEnded && (hasFailed || lease.hasNoticed) ||
         hasFailed && signal?.aborted;
       if (isStopped) return false;
-      // First, as other nodes skip the job as soon as its end is stored.
-      if (hasFailed) await this.#failures.store(name, run, result.reason);
-      await this.#end(name, run, begun, lock);
+      // Its record still says that it is not done.
       if (hasFailed) throw result.reason;
+      await this.#end(name, run, begun, lock);
       return true;
     } finally {
       lease.end();
@@ -187,40 +168,6 @@ export class Jobs {
       await this.#context.records.set(name, next, { since: version })
         .catch(nullIfChanged);
     });
-    await this.#failures.sweep("orphans");
-  }
-
-  /**
-   * Deletes a quarter of the names of past runs: first those of jobs without a due time, and of these
-   * the oldest. If errors are stored, deletes only those, as no job runs again for that. Resolves to
-   * the number of deleted keys.
-   */
-  async forgetOldest(): Promise<number> {
-    const errors = await this.#failures.sweep("all");
-    if (errors > 0) return errors;
-    const jobs = await this.#past();
-    const rank = ({ record }: PastJob): number =>
-      record === BEGUN ? 0 : timeOf(record) ?? 0;
-    jobs.sort((a, b) =>
-      Number(isTime(a.record)) - Number(isTime(b.record)) || rank(a) - rank(b)
-    );
-    const count = Math.max(MIN_FORGOTTEN, FORGOTTEN_PART * jobs.length);
-    const oldest = jobs.slice(0, count);
-    // Calls of this node for these jobs may wait for the room.
-    await forEachOf(oldest, async ({ name, version }) => {
-      await this.#context.registers.change(PREFIX.job + name, version, null)
-        .catch(nullIfChanged);
-    });
-    this.#context.counters.forgottenJobs += oldest.length;
-    if (oldest.length > 0) {
-      warnEvery(
-        this.#context,
-        WARN_INTERVAL,
-        "no room",
-        `has no room, and forgets the names of ${oldest.length} past jobs: if a node asks for one, it runs again`,
-      );
-    }
-    return oldest.length;
   }
 
   /** Returns the records of all jobs that are not running. */
@@ -231,9 +178,9 @@ export class Jobs {
     await forEachOf(keys, async (key) => {
       const name = key.slice(PREFIX.job.length);
       const { value, version } = await records.get<unknown>(name);
-      if (typeof value === "number") {
-        jobs.push({ name, record: value, version });
-      }
+      // Earlier releases have also stored errors. They go like the records of unfinished jobs.
+      const record = typeof value === "number" ? value : BEGUN;
+      if (value !== undefined) jobs.push({ name, record, version });
     });
     // A job that has begun since has another version.
     const running = new Set(await registers.keys?.(PREFIX.running));

@@ -1,11 +1,11 @@
 /** Names of jobs: how many fit, how long they stay, and what released nodes read. */
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { assert, assertEquals, assertRejects } from "@std/assert";
 import { msgpackr } from "@devts/protocol/msgpackr";
 import { VirtualClock } from "@devts/routing/testing";
 import { BackgroundWork } from "../behaviours/background_work.ts";
-import { Log, pass, passFor, turns } from "../tests/_support.ts";
+import { pass, passFor, turns } from "../tests/_support.ts";
 import { virtualWorld } from "../tests/_world.ts";
 import { ClusterTime } from "./cluster_time.ts";
 import { coordination } from "./coordination.ts";
@@ -23,25 +23,26 @@ const DAY = 86_400_000;
 /** Time of day at which nodes in virtual time start. */
 const START = Date.UTC(2026, 0, 1);
 
-Deno.test("names of thousands of jobs leave room for locks, values and later jobs", async () => {
+Deno.test("names of thousands of jobs are refused, not forgotten, and leave room for locks, values and known jobs", async () => {
   await using world = virtualWorld();
-  const { node, log } = world.add("ada");
+  const { node } = world.add("ada");
   const one = node.use("one", coordination({ registers: memoryRegisters() }));
-  const due = new Date(START + DAY);
-  await passFor(world.clock, one.once("report", () => {}, { due }));
+  const report = (due: number) =>
+    passFor(world.clock, one.once("report", () => {}, { due }));
+  await report(START);
   let runs = 0;
   const order = (i: number) =>
     one.once(`send the mail of the order with the number ${i}`, () => runs++);
-  for (let i = 0; i < 5_000; i++) assert(await order(i));
-  assertEquals(runs, 5_000);
-  assertEquals(await order(4_999), false);
+  let done = 0;
+  const fill = async (): Promise<void> => {
+    for (; done < 5_000; done++) await order(done);
+  };
+  const full = await assertRejects(fill, CoordinationError, "30 days");
+  assertEquals([full.reason, runs], ["full", done]);
+  for (let i = 0; i < done; i++) assertEquals(await order(i), false);
   assert((await one.tryLock("printer"))?.isHeld);
   await one.set("plan", "x".repeat(16_000));
-  // The names of scheduled jobs stay longest.
-  const again = one.once("report", () => runs++, { due });
-  assertEquals(await passFor(world.clock, again), false);
-  assert(one.counters.forgottenJobs > 0);
-  assertEquals(log.of("warn").length, 1);
+  assert(await report(START + DAY));
 });
 
 Deno.test("a job does not begin without room for its end, and locks have room", async () => {
@@ -70,8 +71,7 @@ Deno.test("a job does not begin without room for its end, and locks have room", 
   await one.lead("billing", () => runs++);
   // A change that needs no more room is possible, and a deletion makes room.
   await one.set("1", "y".repeat(500));
-  await one.delete("2");
-  await one.delete("3");
+  for (let i = 2; i < 100; i++) await one.delete(`${i}`);
   assert(await one.once("report", () => runs++));
   assertEquals(runs, 2);
 });
@@ -117,8 +117,6 @@ function jobsAt(registers = memoryRegisters()) {
     clock,
     locks,
     records,
-    counters,
-    logger: new Log(),
     background: new BackgroundWork(),
     scope: { signal, draining: signal },
     closedError: () => new CoordinationError("closed", "It is closed"),
@@ -213,37 +211,12 @@ Deno.test("a node whose clock is ahead does not end a job for the others", async
   assertEquals(runs, 3);
 });
 
-function fail(): never {
-  throw new Error("no such column");
-}
-
-Deno.test("each call that skips a failed job logs its error, on any node", async () => {
-  await using world = virtualWorld();
+Deno.test("the record of a job that threw is deleted, as is an error that an earlier release has stored", async () => {
   const registers = memoryRegisters();
-  const first = world.add("ada").node.use("one", coordination({ registers }));
-  await assertRejects(() => first.once("euros", fail), Error, "no such column");
-  const { node, log } = world.add("bob");
-  const one = node.use("one", coordination({ registers }));
-  for (const count of [1, 2]) {
-    assertEquals(await one.once("euros", fail), false);
-    assertEquals(log.of("warn").length, count);
-  }
-  assertMatch(log.of("warn").join(), /"euros".*no such column.*another name/);
-  assert(await one.once("euros", () => {}, { due: 1 }));
-  assertEquals(await one.once("euros", fail), false);
-  assertEquals(log.of("warn").length, 2);
-});
-
-Deno.test("the error of a job is deleted with its name, and before it if room is short", async () => {
-  const registers = memoryRegisters();
-  const { time, jobs } = jobsAt(registers);
+  const { jobs, records } = jobsAt(registers);
+  const fail = () => Promise.reject(new Error("no such column"));
   await assertRejects(() => jobs.once("euros", fail, {}));
-  await jobs.clean();
-  assertEquals((await registers.keys?.("j/"))?.length, 2);
-  time.now += 31 * DAY;
+  await records.set("devts.failed/cents", { run: 0, error: "no such table" });
   await jobs.clean();
   assertEquals(await registers.keys?.("j/"), []);
-  await assertRejects(() => jobs.once("euros", fail, {}));
-  await jobs.forgetOldest();
-  assertEquals(await registers.keys?.("j/"), ["j/euros"]);
 });

@@ -91,6 +91,8 @@ export class Locks {
   readonly #hints = new Map<string, number>();
   /** When locks of other nodes may become free, by key: the end of the session of the holder. */
   readonly #ends = new Map<string, number>();
+  /** The keys whose holders seemed to have failed at the last attempt. */
+  readonly #overdue = new Map<string, true>();
   #session: Promise<Session> | null = null;
   /** The last session of this node. */
   #own: Session | null = null;
@@ -112,6 +114,23 @@ export class Locks {
   /** Takes a lock if it is free. Otherwise resolves to `null`. */
   attempt(key: string): Promise<Lock | null> {
     return this.#queue.run(key, () => this.#attempt(key));
+  }
+
+  /**
+   * As `attempt`, but waits while the holder seems to have failed, until its session is renewed or ended. Otherwise a
+   * process that asks only once would never get that lock.
+   */
+  async tryAcquire(key: string): Promise<Lock | null> {
+    for (;;) {
+      const since = this.hints(key);
+      const { lock, isOverdue } = await this.#queue.run(key, async () => {
+        this.#overdue.delete(key);
+        const lock = await this.#attempt(key);
+        return { lock, isOverdue: this.#overdue.delete(key) };
+      });
+      if (lock || !isOverdue) return lock;
+      await this.changed(key, since);
+    }
   }
 
   /** Waits for a lock and takes it. */
@@ -268,6 +287,9 @@ export class Locks {
     const left = await this.#watch.end(session);
     const end = this.#context.clock.now() + left;
     if (left > 0) setBounded(this.#ends, key, end, MAX_KNOWN);
+    if (this.#watch.isOverdue(session, this.#context.wallClock())) {
+      setBounded(this.#overdue, key, true, MAX_KNOWN);
+    }
     return left === 0;
   }
 

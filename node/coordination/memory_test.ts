@@ -1,4 +1,4 @@
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertRejects } from "@std/assert";
 import { seededRandom, VirtualClock } from "@devts/routing/testing";
 import { pass, passFor } from "../tests/_support.ts";
 import { virtualWorld } from "../tests/_world.ts";
@@ -13,23 +13,27 @@ testRegisters("memoryRegisters()", () => {
   return { open: () => registers, close: () => Promise.resolve() };
 });
 
-Deno.test("two nodes with different registers in memory each log one warning", async () => {
+Deno.test("nodes with different registers in memory refuse their calls while they are connected", async () => {
   await using world = virtualWorld();
+  const start = async (id: string, registers: Registers) => {
+    const { node } = world.add(id);
+    const one = node.use("locks", coordination({ registers }));
+    await passFor(world.clock, node.listen(`memory://${id}`));
+    await passFor(world.clock, node.join("memory://ada"));
+    await pass(world.clock, 1_000);
+    return { node, one };
+  };
   const shared = memoryRegisters();
-  const registers = [shared, shared, memoryRegisters()];
-  const nodes = ["one", "two", "other"].map((id) => world.add(id));
-  for (const [i, { node }] of nodes.entries()) {
-    const behaviour = coordination({ registers: registers[i] ?? shared });
-    node.use("locks", behaviour);
-    node.use("jobs", behaviour);
-    await passFor(world.clock, node.listen(`memory://${node.id}`));
-    await passFor(world.clock, node.join("memory://one"));
-    await pass(world.clock, 3_000);
-    const warnings = nodes.flatMap(({ log }) =>
-      log.of("warn").filter((line) => line.includes("decide alone"))
-    );
-    assertEquals(warnings.length, node.id === "other" ? 2 : 0);
+  const ada = await start("ada", shared);
+  const bob = await start("bob", shared);
+  assert(await bob.one.tryLock("printer"));
+  const eve = await start("eve", memoryRegisters());
+  for (const { one } of [ada, eve]) {
+    await assertRejects(() => one.lock("scanner"), Error, "decide alone");
   }
+  await passFor(world.clock, eve.node.close());
+  await pass(world.clock, 1_000);
+  assert(await ada.one.tryLock("scanner"));
 });
 
 /** Faults of registers, each with the rule that it breaks. */

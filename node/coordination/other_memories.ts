@@ -1,55 +1,38 @@
-/** Notices servers that do not agree, as each has its own `memoryRegisters()`. */
-import { pause } from "@devts/routing/clock";
-import { CallSite, see } from "../common/call_sites.ts";
+/** Refuses the calls of servers that would not agree, as each has its own `memoryRegisters()`. */
 import type { Scope } from "../behaviours/scope.ts";
-import { areInMemory } from "./memory.ts";
+import { internalsOf } from "../behaviours/scope_internals.ts";
+import { CoordinationError } from "./errors.ts";
 import type { Registers } from "./registers.ts";
 
-/** The message of nodes that decide in their memory. */
+/** The event by which others recognize a node that decides in its memory. It is never sent. */
 export interface MemoryEvents {
-  /** Names the registers of a node. */
-  memory(name: string): void;
+  memory(): void;
 }
 
-/** Pauses before the messages to a node that has joined, which may learn late who handles them, in ms. */
-const PAUSES = [1_000, 4_000, 16_000];
+/** The ids of the nodes of this process that have used some registers. */
+const users = new WeakMap<Registers, Set<string>>();
 
-/** Registers in memory. Nodes of one process may share them. */
-interface Memory {
-  readonly name: string;
-  hasWarned: boolean;
-}
-
-const memories = new WeakMap<Registers, Memory>();
-
-/** Logs a warning once another node uses other registers in memory for the same behaviour. */
-export function noticeOtherMemories(
+/** Returns registers in memory whose calls reject while a member has other ones for the same behaviour. */
+export function withoutOtherMemories(
   scope: Scope<MemoryEvents>,
   registers: Registers,
-): void {
-  if (!areInMemory(registers)) return;
-  const { clock, id, incarnation, signal } = scope;
-  const usedAt = new CallSite().line();
-  const own = memories.get(registers) ??
-    { name: `${id} ${incarnation}`, hasWarned: false };
-  memories.set(registers, own);
-  scope.on("memory", (other, { from }) => {
-    if (other === own.name || own.hasWarned) return;
-    own.hasWarned = true;
-    scope.logger.warn(
-      `this node and node "${from}" each decide alone, as each has its own memoryRegisters(): on servers, pass \`voters\` and a \`storage\` instead${
-        see(usedAt)
-      }`,
-    );
-    scope.send(from, "memory", own.name).catch(() => {});
-  });
-  const announce = async (): Promise<void> => {
-    for (const time of PAUSES) {
-      await pause(clock, time, signal);
-      if (signal.aborted || own.hasWarned) return;
-      await scope.emit("memory", own.name).catch(() => {});
+): Registers {
+  const sharing = users.getOrInsertComputed(registers, () => new Set());
+  sharing.add(scope.id);
+  scope.on("memory", () => {});
+  const internals = internalsOf(scope);
+  const refusal = (): Promise<never> | undefined => {
+    for (const id of scope.members.keys()) {
+      if (sharing.has(id) || !internals.handles(id, "memory")) continue;
+      if (internals.isGuest(id)) continue;
+      const message =
+        `Cannot use "${scope.name}": this node and node "${id}" would each decide alone, as each has its own memoryRegisters(). On servers, pass a \`storage\` instead; in a test, share one memoryRegisters()`;
+      return Promise.reject(new CoordinationError("forbidden", message));
     }
   };
-  announce();
-  scope.onSystem("join", announce);
+  return {
+    ...registers,
+    read: (key) => refusal() ?? registers.read(key),
+    change: (...change) => refusal() ?? registers.change(...change),
+  };
 }

@@ -17,40 +17,31 @@ export type Deletion = () => Promise<number>;
 export class Room {
   readonly #clock: Clock;
   readonly #registers: Registers;
-  readonly #deletions: readonly Deletion[];
+  readonly #delete: Deletion;
   #making: Promise<boolean> | null = null;
   #retryAt = -Infinity;
 
-  /** The first deletion is tried first. The last one is repeated until it finds nothing. */
-  constructor(
-    clock: Clock,
-    registers: Registers,
-    deletions: readonly Deletion[],
-  ) {
+  constructor(clock: Clock, registers: Registers, deletion: Deletion) {
     this.#clock = clock;
     this.#registers = registers;
-    this.#deletions = deletions;
+    this.#delete = deletion;
   }
 
-  /** Resolves to true if there may be room for a key now. `attempt` counts from 0. */
-  make(key: string, attempt: number): Promise<boolean> {
+  /** Makes room for a key. Resolves to true if a further call may make more. */
+  make(key: string): Promise<boolean> {
     // Values that fill the registers must not keep the nodes busy, or stand in the way of locks.
     const isTooEarly = this.#clock.now() < this.#retryAt;
     if (isTooEarly && !isOfLocks(key)) return Promise.resolve(false);
-    return this.#making ??= this.#make(attempt).finally(() => {
+    return this.#making ??= this.#make().finally(() => {
       this.#making = null;
     });
   }
 
-  async #make(attempt: number): Promise<boolean> {
-    const last = this.#deletions.length - 1;
-    const deleted = await this.#deletions[Math.min(attempt, last)]?.();
-    if (attempt >= last && !deleted) {
-      this.#retryAt = this.#clock.now() + RETRY_AFTER;
-      return false;
-    }
+  async #make(): Promise<boolean> {
+    const deleted = await this.#delete();
+    if (deleted === 0) this.#retryAt = this.#clock.now() + RETRY_AFTER;
     await this.#forgetDeleted();
-    return true;
+    return deleted > 0;
   }
 
   /** The table keeps the last deleted keys, which may be long. Deletes short ones after them. */
@@ -63,7 +54,7 @@ export class Room {
   }
 }
 
-/** Returns registers that call `makeRoom` when they are full, and try again if it succeeds. */
+/** Returns registers that call `makeRoom` when they are full, and then try again. */
 export function withRoom(
   registers: Registers,
   makeRoom: Room["make"],
@@ -79,16 +70,15 @@ export function withRoom(
     async change(key, version, value) {
       // No room helps a value that is too long.
       checkLengths(key, value);
-      for (let attempt = 0;; attempt++) {
+      for (let mayHelp = true;;) {
         try {
           return await registers.change(key, version, value);
         } catch (error) {
           // An error with a cause is of another system, in which nodes cannot make room.
           const isFull = error instanceof CoordinationError &&
             error.reason === "full" && error.cause === undefined;
-          const isMade = isFull &&
-            await makeRoom(key, attempt).catch(() => false);
-          if (!isMade) throw error;
+          if (!isFull || !mayHelp) throw error;
+          mayHelp = await makeRoom(key).catch(() => false);
         }
       }
     },

@@ -7,7 +7,8 @@
  * - Other nodes count from the moment at which they, or the proposer, saw the version of the session. After
  *   `ttl` without a change they delete it, which fails if a renewal was faster.
  *
- * No clocks are compared, and they may run at rates that differ by 10 %.
+ * No clocks are compared, and they may run at rates that differ by 10 %. A session also has the time of day of its
+ * last renewal, but only as a hint that it is worth watching.
  */
 import type { Clock } from "@devts/routing";
 import { pause } from "@devts/routing/clock";
@@ -71,14 +72,14 @@ export class Session {
 
   /** Opens a session. */
   static async open(context: LeaseContext): Promise<Session> {
-    const { id, registers, clock, wallClock, random, ttl } = context;
+    const { id, registers, clock, wallClock, random } = context;
     // Each session has a key of its own, so a lock never names a later session.
     const key = `${PREFIX.session}${id}/${
       Math.floor(random() * 2 ** 48).toString(36)
     }`;
     for (let { version } = await registers.read(key);;) {
       const time = new LeaseClock({ clock, wallClock });
-      const result = await registers.change(key, version, valueOf(ttl));
+      const result = await registers.change(key, version, valueOf(context));
       if (result.isMade) return new Session(context, key, time, result.version);
       version = result.version;
     }
@@ -158,12 +159,12 @@ export class Session {
 
   /** Resolves to true if the session was renewed. */
   async #renew(): Promise<boolean> {
-    const { registers, ttl } = this.#context;
+    const { registers } = this.#context;
     const asked = this.#time.now();
     const result = await registers.change(
       this.key,
       this.#version,
-      valueOf(ttl),
+      valueOf(this.#context),
     );
     if (result.value === null) this.lose("another node ended its session");
     // If the change was refused, an earlier renewal was made whose result was lost.
@@ -173,11 +174,23 @@ export class Session {
   }
 }
 
+/** The last version of a session that a node has read. */
+interface Seen {
+  readonly version: number;
+  /** Time since which it has not changed. */
+  readonly at: number;
+  readonly value: Uint8Array;
+  /** Lowest lead of the monotonic clock of this node over the time of a renewal, in ms. */
+  readonly lead: number;
+  /** `true` if this node has read an earlier version, too. */
+  readonly isRenewed: boolean;
+}
+
 /** Watches the sessions of other nodes, and ends those that are not renewed. */
 export class SessionWatch {
   readonly #registers: Registers;
   readonly #clock: Clock;
-  readonly #seen = new Map<string, { version: number; at: number }>();
+  readonly #seen = new Map<string, Seen>();
 
   constructor({ registers, clock }: LeaseContext) {
     this.#registers = registers;
@@ -195,7 +208,10 @@ export class SessionWatch {
       const seen = this.#seen.get(key);
       const since = seen?.version === version ? seen.at : now;
       const at = Math.min(since, now - age);
-      setBounded(this.#seen, key, { version, at }, MAX_WATCHED);
+      const lead = Math.min(now - renewalOf(value), seen?.lead ?? Infinity);
+      const isRenewed = !!seen && (seen.isRenewed || seen.version !== version);
+      const next = { version, at, value, lead, isRenewed };
+      setBounded(this.#seen, key, next, MAX_WATCHED);
       const left = ttlOf(value) - (now - at);
       if (left > 0) return left;
     }
@@ -206,15 +222,32 @@ export class SessionWatch {
     this.#seen.delete(key);
     return 0;
   }
+
+  /** Returns true if a session that `end` has read was probably not renewed for its `ttl`. */
+  isOverdue(key: string, timeOfDay: number): boolean {
+    const seen = this.#seen.get(key);
+    if (!seen) return false;
+    // A renewal shows by how much the clock of the holder differs.
+    const now = seen.isRenewed ? this.#clock.now() - seen.lead : timeOfDay;
+    return now - renewalOf(seen.value) > ttlOf(seen.value);
+  }
 }
 
-function valueOf(ttl: number): Uint8Array {
-  const value = new Uint8Array(4);
+function valueOf({ ttl, wallClock }: LeaseContext): Uint8Array {
+  const value = new Uint8Array(12);
   putU32(value, 0, ttl);
+  new DataView(value.buffer).setFloat64(4, wallClock());
   return value;
 }
 
 /** Returns the `ttl` of the node that has a session. A malformed one never ends by itself. */
 function ttlOf(value: Uint8Array): number {
-  return value.length === 4 ? getU32(value, 0) : Infinity;
+  return value.length === 4 || value.length === 12
+    ? getU32(value, 0)
+    : Infinity;
+}
+
+/** Returns the time of day of the last renewal; 0 if an earlier release has stored the session. */
+function renewalOf({ buffer, byteOffset, length }: Uint8Array): number {
+  return length === 12 ? new DataView(buffer, byteOffset).getFloat64(4) : 0;
 }

@@ -4,7 +4,7 @@
  */
 import { CoordinationError } from "./errors.ts";
 import type { TableContents } from "./wire/register_table.ts";
-import { isOfLocks } from "./keys.ts";
+import { isOfLocks, PREFIX } from "./keys.ts";
 import {
   byteLengthOf,
   type ChangeResult,
@@ -16,6 +16,8 @@ import {
 export const MAX_TABLE = 262_144;
 /** Room that is kept for locks and sessions, in bytes. */
 const LOCK_ROOM = 32_768;
+/** Further room that the names of jobs leave for values, in bytes: they stay for weeks, and cannot be deleted. */
+const VALUE_ROOM = 32_768;
 /** Number of deleted keys whose versions are kept one by one. */
 export const DELETED_KEPT = 64;
 /** Number of changes whose tags are kept, to recognize retries. */
@@ -176,7 +178,9 @@ export class Table {
   /** Returns true if a key may grow. Any key may shrink, also in a table that is too long. */
   #hasRoom(key: string, growth: number): boolean {
     const kept = isOfLocks(key) ? 0 : Math.max(0, LOCK_ROOM - this.#lockSize);
-    return growth <= 0 || this.#size + growth + kept <= MAX_TABLE;
+    const isNewJob = key.startsWith(PREFIX.job) && !this.#keys.has(key);
+    const most = isNewJob ? MAX_TABLE - VALUE_ROOM : MAX_TABLE;
+    return growth <= 0 || this.#size + growth + kept <= most;
   }
 
   #grow(key: string, by: number): void {
@@ -208,6 +212,10 @@ function sizeOf(key: string, value: Uint8Array | null): number {
 export function fullError(key: string): CoordinationError {
   return new CoordinationError(
     "full",
-    `Cannot set "${key}": there is no room, as all keys together may have ${MAX_TABLE} bytes. Delete values that are not needed`,
+    `Cannot set "${key}": there is no room, as all keys together may have ${MAX_TABLE} bytes. ${
+      key.startsWith(PREFIX.job)
+        ? "once() keeps each name for 30 days: reuse a name with a later `due`, or add jobs with ids to a queue"
+        : "Delete values that are not needed"
+    }`,
   );
 }

@@ -118,8 +118,7 @@ export interface Coordination extends AsyncDisposable {
   lock(name: string, options?: LockOptions): Promise<Lock>;
   /**
    * Takes a lock if it is free. Resolves to `null` if it is not. A lock of a node that has failed is
-   * free after 1.5 × its `ttl`. Without voters, calls of this node must have seen that node silent
-   * for its `ttl` first.
+   * free after 1.5 × its `ttl`. The call may then take up to that `ttl`, to be sure that the holder is silent.
    *
    * @example
    * ```ts ignore
@@ -151,7 +150,7 @@ export interface Coordination extends AsyncDisposable {
    * Runs a job on one of the nodes that call this. Resolves when the job is done: to true if it
    * ran here. If its node fails halfway, another one starts the job again. It also does if the node
    * drains or loses the lease, and the job then throws or has read from `signal` that it must stop.
-   * Otherwise, a job that returns or throws is done. Each call that skips a job that threw logs its error.
+   * Otherwise, a job that returns is done. One that throws is not: the next call of any node runs it again.
    *
    * @example
    * ```ts ignore

@@ -224,7 +224,8 @@ for (const call of [desk.save, desk.note, desk.add, desk.ring]) {
 await desk.read("{").catch(() => {});
 await fails(async () => await desk.refuse()); // says: refuse() threw an object: throw an Error
 two.use("rooms", objects(Sale, calls)).get("lobby").sell(); // says: give the two classes different names
-two.use("agreed", coordination({ registers: memoryRegisters() })); // says: on servers, pass `voters`
+const apart = two.use("agreed", coordination({ registers: memoryRegisters() }));
+await fails(async () => await apart.get("tea")); // says: each has its own memoryRegisters()
 const mails = one.use("mails", jobs<unknown>(around));
 // Only the first calls of a queue get a line, and those of its background checks count too.
 mails.add(() => 1); // says: the call was not awaited

@@ -132,6 +132,30 @@ Deno.test("a deletion leaves nothing in a SQLite file", async () => {
   assert(await fill(nodeOf(sqlite(path))) > token);
 });
 
+Deno.test("the fencing tokens of locks keep rising after a deletion in a SQLite file", async () => {
+  await using stack = new AsyncDisposableStack();
+  const folder = stack.adopt(
+    await Deno.makeTempDir(),
+    (path) => Deno.remove(path, { recursive: true }),
+  );
+  const tokenOfRun = async (): Promise<number> => {
+    await using node = nodeOf(sqlite(`${folder}/shop.db`));
+    const one = node.use("one", coordination());
+    await node.start(LISTEN);
+    assertEquals(await one.add("runs", 1), 1);
+    await using lock = await one.lock("export");
+    return lock.token;
+  };
+  const token = await tokenOfRun();
+  {
+    await using node = nodeOf(sqlite(`${folder}/shop.db`));
+    shopOf(node).accounts();
+    await node.start(LISTEN);
+    assertEquals((await devts(node, "delete", "one", "--yes")).code, 0);
+  }
+  assert(await tokenOfRun() > token);
+});
+
 Deno.test("PostgreSQL", async (t) => {
   await using database = await TestDatabase.start();
   const { source } = database;
