@@ -112,6 +112,7 @@ export class Startup {
       cancel();
     }
     if (this.refusal) throw this.refusal;
+    node.start.isReady = true;
   }
 
   /** Returns the connection to the storage of the node, if all nodes share it. */

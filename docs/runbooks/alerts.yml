@@ -28,7 +28,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.file }} on {{ $labels.instance }} is damaged"
-          description: If other servers have replicas, stop this one, move the file and its -wal away, and start it again. Otherwise restore a backup.
+          description: If other servers have replicas, stop this one, move its files away, and start it again. Otherwise restore a backup.
       - alert: DevtsStorageErrors
         expr: sum without (behaviour) (increase(devts_storage_errors_total[5m])) > 0
         for: 10m

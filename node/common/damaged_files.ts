@@ -12,6 +12,8 @@ export interface FileUser {
   readonly damagedFiles: Map<string, string>;
   /** Resolves once a file may get a version that earlier releases refuse. Rejects if the node closes first. */
   beforeUpgrade(): Promise<void>;
+  /** Resolves to true once other servers are known to have all data of some tables. Only a node with voters has it. */
+  canRefill?: (tables: ReadonlySet<string>) => Promise<boolean>;
 }
 
 /** The node of the logger of each feature. */

@@ -5,6 +5,9 @@
  * The storage has a revision, which rises after commits. A server tells the others a revision only once that is
  * stored, so a storage that opens with a lower one has gone back. The others keep revisions in memory: after a stop of
  * all servers, any set of copies is admitted.
+ *
+ * A file that itself shows a loss may be replaced with an empty one, as a lost disk is. That is safe only while no other
+ * server needs the same, so all other voters must be ready.
  */
 import { pause } from "@devts/routing/clock";
 import { stringUpTo } from "../common/shapes.ts";
@@ -25,6 +28,8 @@ const INTERVAL = 100;
 const TIMEOUT = 2_000;
 /** Interval at which a server looks for that announcement, in ms. */
 const POLL = 20;
+/** Time for which a server whose file has lost commits waits for the other voters, in ms. */
+const REFILL_WAIT = 30_000;
 /** Maximum number of other servers that are remembered, and of messages that wait for their answers. */
 const MAX_SERVERS = 1_024;
 const MAX_WAITING = 16_384;
@@ -50,6 +55,8 @@ interface Report extends Mark {
 interface CopyEvents {
   /** Replies with false if the storage of the sender has gone back. */
   report(report: Report): boolean;
+  /** Replies with true if this server has opened its storage, and has started. */
+  sound(): boolean;
 }
 
 /** Returns the check of a node, or `null` unless the node has a storage and several voters. */
@@ -67,6 +74,8 @@ export function copyCheckOf(scope: object): CopyCheck | null {
 
 /** The revision of this server's storage, and those of the others. */
 class CopyCheck {
+  /** The tables that the other servers can fill again, as they have at least three replicas. */
+  readonly replicated = new Set<string>([SERVICE]);
   readonly #scope: Scope<CopyEvents>;
   readonly #opening: Promise<void>;
   readonly #others = new Map<string, Omit<Report, "opened">>();
@@ -84,12 +93,14 @@ class CopyCheck {
     const internals = internalsOf(scope);
     const { node } = internals;
     this.#scope = scope;
+    node.canRefill = (tables) => this.#canRefill(tables);
     this.#opening = this.#open(storage).catch(() => {});
     internals.neverAwait("report");
     scope.on(
       "report",
       (report, { from }) => internals.isGuest(from) || this.#note(from, report),
     );
+    scope.on("sound", () => node.start.isReady && this.#own !== null);
     node.followHandlers((id) => {
       if (this.#verdicts.get(id) === "unasked") this.#verdicts.delete(id);
       this.#verdictOf(id);
@@ -140,6 +151,29 @@ class CopyCheck {
     // After a crash, a read may return a row that is not on the disk.
     await this.#store({ origin, revision });
     this.#own = { origin, revision, process, opened: revision };
+  }
+
+  async #canRefill(tables: ReadonlySet<string>): Promise<boolean> {
+    const scope = this.#scope;
+    const { clock, signal, logger } = scope;
+    const { voters = [] } = internalsOf(scope).node;
+    const others = voters.filter((id) => id !== scope.id);
+    const isReplicated = (): boolean =>
+      voters.length > 2 && voters.includes(scope.id) &&
+      tables.isSubsetOf(this.replicated);
+    const isSound = (id: string): Promise<boolean> =>
+      scope.request(id, "sound", undefined, { timeout: TIMEOUT })
+        .then((answer) => answer === true, () => false);
+    if (isReplicated()) {
+      logger.warn("its file has lost commits; waits for the other voters");
+    }
+    const end = clock.now() + REFILL_WAIT;
+    while (isReplicated() && clock.now() < end && !signal.aborted) {
+      const answers = await Promise.all(others.map(isSound));
+      if (answers.every(Boolean)) return isReplicated();
+      await pause(clock, INTERVAL, signal);
+    }
+    return false;
   }
 
   async #store({ origin, revision }: Mark): Promise<void> {

@@ -24,7 +24,8 @@ import { StorageError, type StoredRow } from "./types.ts";
 const SEATS = { cluster: "test", name: "seats" };
 const TABLE = '"state:seats"';
 const KEYS = ["key a", "key c", "key e", "key g", "key i"];
-const FRAME = 24 + 4_096;
+/** Length of a commit in the log: a frame with its row, and one with its number. */
+const COMMIT = 2 * (24 + 4_096);
 
 function row(key: string): StoredRow {
   return { key, value: new TextEncoder().encode(key.toUpperCase()) };
@@ -36,6 +37,8 @@ async function files(): Promise<{ path: string; killed: string } & Disposable> {
   const [path, killed] = [`${folder.path}/a.db`, `${folder.path}/killed.db`];
   using storage = inThread(path);
   const table = await storage.open(SEATS);
+  // This keeps the headers of the last frames away from the end of a sector.
+  for (const _ of [1, 2, 3, 4]) await table.commit([]);
   for (const key of KEYS) await table.commit([row(key)]);
   for (const end of ["", "-wal", "-shm"]) {
     fs.copyFileSync(path + end, killed + end);
@@ -179,7 +182,10 @@ Deno.test("the scan reports a damaged row of a table that nobody opens", async (
     { ...SEATS, name: "other" },
     { warn: resolve },
   );
-  assertMatch(await promise, /^the file \S+a\.db is damaged: .* move the file/);
+  assertMatch(
+    await promise,
+    /^the file \S+a\.db is damaged: .* move its files/,
+  );
   await table.close();
 });
 
@@ -227,7 +233,7 @@ Deno.test("a log that has lost commits is refused at each start, until its file 
     pageSize: () => 10,
     salt: () => 17,
     firstFrame: () => 500,
-    lastButOne: (size) => size - FRAME - 1,
+    lastButOne: (size) => size - COMMIT - 1,
     last: (size) => size - 1,
   };
   for (const [name, place] of Object.entries(places)) {
@@ -239,21 +245,27 @@ Deno.test("a log that has lost commits is refused at each start, until its file 
     await assertDamage(() => keysIn(file.killed), "acceptLoss");
     await assertDamage(() => keysIn(file.killed), "acceptLoss");
     fs.rmSync(file.killed);
+    fs.rmSync(log);
     assertEquals(await keysIn(file.killed), []);
   }
 });
 
-Deno.test("an empty file beside a log opens without data, and warns once", async () => {
+Deno.test("a log without its file is refused, and still fits when the file is back", async () => {
   using file = await files();
-  fs.truncateSync(file.killed);
-  const warnings: string[] = [];
-  const warn = (line: string): void => void warnings.push(line);
-  for (const path of [file.killed, file.killed, `${file.path}.new`]) {
-    const table = await sqlite(path).open(SEATS, { warn });
-    assertEquals(await Array.fromAsync(table.read()), []);
-    await table.close();
+  fs.renameSync(file.killed, file.path);
+  for (const _ of [1, 2]) {
+    await assertDamage(() => keysIn(file.killed), "put the file back");
   }
-  assertMatch(warnings.join("\n"), /^.*killed.db was missing or empty.*$/);
+  fs.renameSync(file.path, file.killed);
+  assertEquals(await keysIn(file.killed), KEYS);
+});
+
+Deno.test("a dump is refused with the statements that make it open", async () => {
+  using file = await files();
+  execute(file.path, "PRAGMA application_id = 0; PRAGMA user_version = 0");
+  const { message } = await assertRejects(() => keysIn(file.path), Error);
+  execute(file.path, /"(.*)"/.exec(message)?.[1] ?? "");
+  assertEquals(await keysIn(file.path), KEYS);
 });
 
 Deno.test("copies open with an index that is missing, foreign or newer than their log", async () => {
@@ -265,7 +277,7 @@ Deno.test("copies open with an index that is missing, foreign or newer than thei
       (path) =>
         fs.truncateSync(
           `${path}-wal`,
-          fs.statSync(`${path}-wal`).size - FRAME - 9,
+          fs.statSync(`${path}-wal`).size - COMMIT - 9,
         ),
       KEYS.slice(0, -2),
     ],

@@ -3,11 +3,13 @@
  * power failure at any moment leaves. It needs Linux and a C compiler, but no privileges.
  *
  * The content of a file is durable after its sync, and its name after a sync of the folder. As on Linux, a sync that
- * fails leaves the pages readable, but never writes them.
+ * fails leaves the pages readable, but never writes them. SQLite never syncs its index, the `-shm` file, so a failure
+ * leaves any earlier state of that.
  */
 import { Buffer } from "node:buffer";
 import { execFileSync } from "node:child_process";
 import fs from "node:fs";
+import { attempt } from "../../node/storage/sqlite/locks.ts";
 import { thisMachine } from "../../tools/runner/skips.ts";
 
 const PAGE = 4_096;
@@ -26,6 +28,8 @@ export interface Cut {
   readonly survives?: () => boolean;
   /** `false` for a disk that ignores syncs: a control that must lose data. */
   readonly syncs?: boolean;
+  /** Which state of `writeBack` an index has: from 0 for the first one, to below 1 for the last one before the failure. */
+  readonly index?: number;
 }
 
 class File {
@@ -83,6 +87,7 @@ let library: Buffer | undefined;
 export class PowerDisk {
   readonly #root = Deno.realPathSync(Deno.makeTempDirSync());
   readonly #trace = `${this.#root}/trace`;
+  readonly #indexes = new Map<string, { at: number; bytes: Buffer }[]>();
   readonly folder = `${this.#root}/disk`;
   /** The variables for each process that writes to the folder. */
   readonly env = {
@@ -108,6 +113,17 @@ export class PowerDisk {
     return fs.statSync(this.#trace).size;
   }
 
+  /** Records the present state of SQLite's indexes, as the trace lacks writes to mapped memory. */
+  writeBack(): void {
+    for (const name of fs.readdirSync(this.folder)) {
+      const bytes = name.endsWith("-shm") &&
+        attempt(() => fs.readFileSync(`${this.folder}/${name}`));
+      if (bytes) {
+        this.#indexes.getOrInsert(name, []).push({ at: this.now, bytes });
+      }
+    }
+  }
+
   /** Lets a share of some calls fail with EIO. */
   fail(call: "read" | "write" | "sync", percent: number): void {
     fs.writeFileSync(`${this.folder}.eio-${call}`, `${percent}`);
@@ -118,8 +134,11 @@ export class PowerDisk {
     const to = `${this.#root}/cut`;
     fs.rmSync(to, { recursive: true, force: true });
     fs.mkdirSync(to);
+    const { at = Infinity, index = 0 } = cut;
     for (const [name, bytes] of this.#after(cut)) {
-      fs.writeFileSync(`${to}/${name}`, bytes);
+      const states = this.#indexes.get(name)?.filter((one) => one.at <= at);
+      const state = states?.[Math.floor(index * states.length)];
+      fs.writeFileSync(`${to}/${name}`, state?.bytes ?? bytes);
     }
     return to;
   }

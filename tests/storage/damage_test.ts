@@ -81,7 +81,9 @@ async function assertUnspoiled(folder: string, seed: number): Promise<void> {
   assertEquals(await servers.read("b"), KEYS.map(() => LINES));
   await servers.write("c", 1);
   servers.crash("a");
-  fs.rmSync(`${folder}/a.db`);
+  for (const end of ["", "-wal"]) {
+    fs.rmSync(`${folder}/a.db${end}`, { force: true });
+  }
   await servers.start("a");
   assertEquals(await servers.read("a"), KEYS.map(() => [...LINES, 1]));
 }
@@ -248,7 +250,7 @@ Deno.test("lost commits show in the log, the metrics and the dashboard, and need
       StorageError,
       "acceptLoss: true",
     );
-    const problem = /shop\.db is damaged: .* move the file .*acceptLoss/;
+    const problem = /shop\.db is damaged: .* move its files .*acceptLoss/;
     assertMatch(logger.of("warn").join(), problem);
     assertStringIncludes(
       await metricsOf(node),

@@ -14,10 +14,12 @@ testSeedLoop(
   2,
   async (seeds) => {
     using disk = new PowerDisk();
+    const timer = setInterval(() => disk.writeBack(), 50);
     const { success } = await new Deno.Command(Deno.execPath(), {
       args: ["run", "-A", "--no-check", PROGRAM],
       env: disk.env,
     }).spawn().status;
+    clearInterval(timer);
     assert(success);
     assertEquals(disk.unseen(), []);
     const moments: number[][] = JSON.parse(
@@ -38,7 +40,11 @@ testSeedLoop(
       const random = seededRandom(seed);
       const [at, share] = [Math.floor(random() * disk.now), random()];
       assert(
-        await isWhole(seed, { at, survives: () => random() < share }),
+        await isWhole(seed, {
+          at,
+          index: random(),
+          survives: () => random() < share,
+        }),
         `seed ${seed}`,
       );
     }

@@ -1,6 +1,6 @@
 /** A SQLite file through power failures and failed syncs. `RUNTIMES=node,bun` adds other runtimes. */
 import { DatabaseSync } from "node:sqlite";
-import { assertEquals, assertMatch } from "@std/assert";
+import { assertEquals, assertGreaterOrEqual, assertMatch } from "@std/assert";
 import { keysIn } from "../../node/storage/_files.ts";
 import { seededRandom } from "@devts/routing/testing";
 import {
@@ -37,6 +37,7 @@ for (const [name, runtime] of Object.entries(RUNTIMES)) {
       for (let n = 0; n < 220; n++) {
         assertEquals(await server.ask(`change ${n}`), "done");
         moments.push(disk.now);
+        disk.writeBack();
       }
       await server.ask("close");
       assertEquals(disk.unseen(), []);
@@ -45,12 +46,21 @@ for (const [name, runtime] of Object.entries(RUNTIMES)) {
         const [at, share] = [Math.floor(random() * disk.now), random() ** 0.2];
         const keys = await keysAfter(disk, {
           at,
+          index: random(),
           survives: () => random() < share,
         });
         const lost = moments.filter((one, n) =>
           one <= at && !keys.includes(`${n}`)
         );
         assertEquals(lost, [], `seed ${seed}`);
+      }
+      // The last commit is torn, and each index names a frame from before the restart.
+      const at = (moments.at(-1) ?? 0) - 200;
+      for (const index of [0.3, 0.4, 0.5, 0.6]) {
+        let sectors = 0;
+        const survives = (): boolean => ++sectors % 12 > 0;
+        const { length } = await keysAfter(disk, { at, index, survives });
+        assertGreaterOrEqual(length, moments.length - 1);
       }
       assertEquals(await keysAfter(disk, { syncs: false }), []);
     },

@@ -52,6 +52,7 @@ export function voterRegisters(
   const usedAt = internals.callsOf("use").line();
   internals.node.expectVoters(voters);
   const check = copyCheckOf(scope);
+  if (voters.length > 2) check?.replicated.add(name);
   const open = (): Promise<StoredTable> =>
     storage?.open({ cluster, name }, scope.logger) ??
       Promise.reject(new TypeError("There is no storage"));

@@ -10,6 +10,8 @@ export interface Failure {
   readonly damage?: string;
   /** The key of a row with a wrong checksum. */
   readonly key?: string | undefined;
+  /** `true` for a {@linkcode LostCommits}. */
+  readonly isLoss?: boolean;
   /** Is set for an {@linkcode UpgradeNeeded}. */
   readonly upgrade?: { readonly hasLostCommits: boolean };
 }
@@ -50,10 +52,28 @@ export class Damage extends Refusal {
     } = {},
   ) {
     const advice =
-      `${finding}. If other servers have replicas, stop this one, move the file and its -wal away, and start it again. Otherwise ${alone}`;
+      `${finding}. If other servers have replicas, stop this one, move its files away, and start it again. Otherwise ${alone}`;
     super("malformed", `it is damaged: ${advice}`);
     this.advice = advice;
     this.key = typeof key === "object" ? new TextDecoder().decode(key) : key;
+  }
+}
+
+/** The write-ahead log of a file lacks commits, or the file itself is gone. Both are left as they are. */
+export class LostCommits extends Damage {
+  constructor(isOrphaned: boolean) {
+    const accept =
+      "start once with `createNode({ acceptLoss: true })` to go on without that data. For that option, a storage that wraps sqlite() must pass on both arguments of open() unchanged";
+    super(
+      isOrphaned
+        ? "it is missing or empty, but has a write-ahead log"
+        : "its write-ahead log has lost commits",
+      {
+        alone: isOrphaned
+          ? `put the file back. To start empty, delete its -wal too, or ${accept}`
+          : `put the -wal back, restore a backup, or ${accept}`,
+      },
+    );
   }
 }
 
@@ -73,7 +93,8 @@ const FAILURES: Readonly<Record<number, StorageFailure>> = {
 export function explain(error: unknown): Failure {
   if (error instanceof Damage) {
     const { failure, message, advice, key } = error;
-    return { failure, message, damage: advice, key };
+    const isLoss = error instanceof LostCommits;
+    return { failure, message, damage: advice, key, isLoss };
   }
   if (error instanceof UpgradeNeeded) {
     const { failure, message, hasLostCommits } = error;

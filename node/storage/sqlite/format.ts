@@ -53,7 +53,14 @@ function isNew(opened: DatabaseSync): boolean {
   const version = pragma(opened, "user_version");
   if (id === 0 && pragma(opened, "schema_version") === 0) return true;
   if (id !== APPLICATION_ID) {
-    throw new Refusal("malformed", "it is no database of devts");
+    const isDump = id === 0 &&
+      opened.prepare("SELECT 1 FROM sqlite_master WHERE name = 'devts'").get();
+    throw new Refusal(
+      "malformed",
+      isDump
+        ? `it lacks the header of devts, which \`.dump\` leaves out. If it is the dump of this release or an earlier one, run "PRAGMA application_id = ${APPLICATION_ID}; PRAGMA user_version = 1" on it in sqlite3`
+        : "it is no database of devts",
+    );
   }
   if (version <= VERSION) return false;
   throw new Refusal(
