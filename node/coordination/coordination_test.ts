@@ -6,7 +6,6 @@ import { CoordinationError } from "./errors.ts";
 import type { Lease } from "./locks.ts";
 import { memoryRegisters } from "./memory.ts";
 import type { Registers } from "./registers.ts";
-import type { Registers } from "./registers.ts";
 import type { Coordination } from "./types.ts";
 
 /** Two nodes that agree by registers in memory, in virtual time. */
