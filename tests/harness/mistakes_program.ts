@@ -225,7 +225,6 @@ await desk.read("{").catch(() => {});
 await fails(async () => await desk.refuse()); // says: refuse() threw an object: throw an Error
 two.use("rooms", objects(Sale, calls)).get("lobby").sell(); // says: give the two classes different names
 const apart = two.use("agreed", coordination({ registers: memoryRegisters() }));
-await fails(async () => await apart.get("tea")); // says: each has its own memoryRegisters()
 const mails = one.use("mails", jobs<unknown>(around));
 // Only the first calls of a queue get a line, and those of its background checks count too.
 mails.add(() => 1); // says: the call was not awaited
@@ -252,6 +251,8 @@ await fails(async () => await two.join("http://127.0.0.1:7001")); // says: the t
 two.emit("order", 1, untyped(() => {})); // says: a callback has no effect
 const three = create("three"); // a node logs up to ten failed handlers a second
 await three.join(address);
+await two.ready({ handles: ["agreed/memory"] });
+await fails(async () => await apart.get("tea")); // says: each has its own memoryRegisters()
 three.on("json", JSON.parse as never); // says: a handler of "json" failed
 await one.request("three", "json", {}).catch(() => {});
 three.on("page 2", (_, response) => Reflect.get(response, "send")(3)); // says: a handler of "page 2" failed
