@@ -162,6 +162,12 @@ export const ALLOWED: readonly Allowed[] = [
 
   // The runtime or the library offers no other way.
   [
+    "node/objects/labels/label_rules.ts",
+    "source",
+    1,
+    "Only the source shows that a deploy may have changed labels. A false alarm costs a check. Alternative: `labelVersions`.",
+  ],
+  [
     "devts/compose/browser_symbols.ts",
     "patch",
     1,

@@ -52,6 +52,9 @@ function formatsOf(rows: RowSchemas): RowFormats {
       families.find(({ prefix }) => name.startsWith(prefix))?.format;
   return {
     of,
+    migrations: [...formats].flatMap(([name, { migrations }]) =>
+      migrations.length > 0 ? [name, ...migrations] : []
+    ),
     hasPrefix: (prefix) =>
       of(prefix) !== undefined || names.some((name) => name.startsWith(prefix)),
   };

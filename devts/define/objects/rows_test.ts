@@ -265,26 +265,28 @@ testDefined(
 );
 
 testDefined(
-  "labels that read a migrated row warn until they have its version",
-  async ({ newNode, warnings }) => {
-    for (
-      const [row, value, count] of [
-        ["name", 0, 0],
-        ["price", 1, 0],
-        ["price", 0, 1],
-      ] as const
-    ) {
-      const all = define.objects("products", Product, {
-        labels: (store) => ({ value: store.get(row) }),
-        labelVersions: { value },
+  "a new migration corrects the labels of the few objects that it changes",
+  async (world) => {
+    const deploy = deploysOf(world);
+    const start = async (...migrations: ((old: string) => string)[]) => {
+      const rows = { state: { schema: z.string(), migrations } };
+      class Order extends DefinedObject.withRows(rows) {
+        save(state: string, length: number): void {
+          this.store.set("state", state.padEnd(length));
+        }
+      }
+      const orders = define.objects("orders", Order, {
+        labels: (store) => ({ state: store.get("state")?.trim() }),
       });
-      const tea = mount(newNode(), { all }).all.get("tea");
-      await tea.raise(1);
-      await tea.raise(1);
-      assertEquals(
-        warnings.filter((line) => line.includes("labelVersions")).length,
-        count,
-      );
-    }
+      const node = await deploy();
+      const app = mount(node, { orders });
+      await node.start();
+      return app.orders;
+    };
+    // The sample of a new owner skips such long objects.
+    await (await start()).get("a").save("hold", 70_000);
+    const orders = await start((old) => old.replace("hold", "review"));
+    assertEquals(await orders.count({ state: "review" }), 1);
+    assertEquals(world.warnings, []);
   },
 );

@@ -21,6 +21,8 @@ export interface RowFormats {
   of(name: string): RowFormat | undefined;
   /** Returns true if the name of a declared row can begin with a prefix. */
   hasPrefix(prefix: string): boolean;
+  /** The name of each row that has migrations, followed by those. */
+  readonly migrations?: readonly unknown[];
 }
 
 /** The format of a row, or of a family of rows. */

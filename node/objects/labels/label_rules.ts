@@ -1,6 +1,7 @@
 /** Checks the options of labels, and the results of the application's function. */
 import type { OptionNames } from "../../behaviours/option_names.ts";
 import { isThenable } from "../../common/callbacks.ts";
+import { hashText } from "../../common/hash.ts";
 import { isRecord } from "../../wire/parts.ts";
 import { arrayOf, isCount, isString } from "../../common/shapes.ts";
 import { markOf, MAX_NAMES } from "./marks.ts";
@@ -36,6 +37,8 @@ export interface LabelRules {
   readonly indexes: readonly (readonly string[])[];
   /** The versions of the labels and indexes: see `marks.ts`. */
   readonly mark: string;
+  /** A hash of the code from which the labels derive. If it changes, the owners check all keys. */
+  readonly code: number;
   /** Only keys with this prefix get labels. Results omit it. */
   readonly prefix: string;
   /** The labels that devts adds. If the application's function fails, `labels` returns these, and the cause as `$error`. */
@@ -47,10 +50,12 @@ export interface LabelRules {
 /**
  * Returns the rules of some options; `null` if they have no labels.
  *
+ * @param code Further functions of the application that `labels` runs, and their names.
  * @throws {TypeError} If the options are malformed.
  */
 export function labelRulesOf(
   options: { readonly [K in keyof LabelOptions]?: LabelOptions[K] | undefined },
+  code: readonly unknown[] = [],
 ): LabelRules | null {
   const { labels, indexes = [], labelVersions = {} } = options;
   if ((labels ?? options.indexes ?? options.labelVersions) === undefined) {
@@ -90,9 +95,16 @@ export function labelRulesOf(
       ...versions,
       ...combined.map((names) => [names, 1] as const),
     ]),
+    code: hashText([labels, ...code].map(sourceOf).join()),
     prefix: "",
     builtIn: [],
   };
+}
+
+function sourceOf(code: unknown): string {
+  return typeof code === "function"
+    ? Function.prototype.toString.call(code)
+    : String(code);
 }
 
 /**

@@ -30,7 +30,7 @@ export function warnOfOutdatedLabels(
     scope,
     INTERVAL,
     "outdated labels",
-    `${title} had outdated labels (${list}), so searches may have been wrong: raise \`labelVersions\` when you add or change a label, and derive labels only from stored data`,
+    `${title} had outdated labels (${list}), so searches may have been wrong: raise \`labelVersions\` when you change code that \`labels\` calls, and derive labels only from stored data`,
   );
 }
 

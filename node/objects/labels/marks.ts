@@ -3,7 +3,8 @@
  * states the version of each label that all its keys have. `README.md` explains the rules.
  *
  * A mark is a string such as `region:? seller,state:1 state:2`. A label that it omits has version 0, and `?` stands for
- * mixed versions. A combined index counts as a label with version 1. `null` promises nothing.
+ * mixed versions. A combined index counts as a label with version 1. `null` promises nothing. The version
+ * of `$code` is a hash of the code with which all keys were last checked.
  */
 
 export type Mark = string | null;
@@ -25,12 +26,23 @@ export const MAX_NAMES = 64;
 export const ALL_LABELS: readonly string[] = ["$error"];
 
 const MIXED = "?";
+const CODE = "$code";
 
 export function markOf(
   versions: Iterable<readonly [string, string | number]>,
 ): string {
   return [...versions].filter(([, version]) => version !== 0)
     .map((pair) => pair.join(":")).sort().join(" ");
+}
+
+/** Returns the mark of an owner: its versions, and the hash of its code. */
+export function withCode(mark: string, hash: number): string {
+  return markOf([...versionsOf(mark), [CODE, `#${hash.toString(36)}`]]);
+}
+
+/** Returns true if a partition has an owner with other code, which has not checked all keys yet. */
+export function isUnchecked(mark: Mark): boolean {
+  return mark?.includes(`${CODE}:${MIXED}`) === true;
 }
 
 function versionsOf(mark: string): Map<string, string> {
@@ -70,6 +82,9 @@ export function covers(
   own: string,
   names: readonly string[],
 ): boolean {
-  if (mark === null || names.includes("$error")) return mark === own;
-  return !differences(mark, own).some((name) => names.includes(name));
+  if (mark === null) return false;
+  // A searcher may have another build than the owners for good, so their code must not matter.
+  const others = differences(mark, own).filter((name) => name !== CODE);
+  if (names.includes("$error")) return others.length === 0;
+  return !others.some((name) => names.includes(name));
 }

@@ -25,9 +25,10 @@ import { entriesOf, labelKey } from "../replica/label_entries.ts";
 import { idOf } from "../replica/rows.ts";
 import { decodeTable, encodeTable } from "../wire/object_table.ts";
 import { labelRulesOf } from "./label_rules.ts";
+import { ALL_LABELS, covers, withCode } from "./marks.ts";
 import { encodeRow, termOf } from "./row.ts";
 
-const PARTS = { withCheckedMarks };
+const PARTS = { covers, withCheckedMarks };
 const ENTRY: PartitionEntry = {
   owner: "a#1",
   epoch: 2,
@@ -77,6 +78,16 @@ const RULES: Record<string, Mutation & { check(parts: typeof PARTS): void }> = {
         withCheckedMarks(next({ copies: ["b#1"] }), TABLE).labels?.changed,
         6,
       );
+    },
+  },
+  "a searcher need not have the build of the owners": {
+    only: ["labels/"],
+    file: "marks.ts",
+    code: "name !== CODE",
+    fault: "true",
+    check({ covers }) {
+      assert(covers(withCode("state:1", 7), "state:1", ALL_LABELS));
+      assert(!covers(withCode("state:1", 7), "state:2", ALL_LABELS));
     },
   },
   "lost replicas void the mark": {
@@ -200,15 +211,54 @@ Deno.test("relabelling has a bounded rate, shows its progress, and runs no code 
 
 Deno.test("the first search after a start waits for the check of stored labels", async () => {
   await using shop = new Shop();
-  const before = await shop.start(OPTIONS);
-  await shop.wait(before.orders.get("a").put("open"));
-  const { orders, log } = await shop.start({
-    labels: () => ({ state: "open", region: "eu" }),
+  const withRegion = (region?: string): LabelOptions => ({
+    labels: () => ({ state: "open", region }),
   });
+  const before = await shop.start(withRegion());
+  await shop.wait(before.orders.get("a").put("open"));
+  const { orders, log } = await shop.start(withRegion("eu"));
   assertEquals(await shop.wait(orders.count({ region: "eu" })), 1);
   assert(
     log.of("warn").some((line) => line.includes("outdated labels (region)")),
   );
+});
+
+/** Stores open orders with the labels of `OPTIONS`. */
+async function fill(shop: Shop, length: number): Promise<void> {
+  const { orders } = await shop.start(OPTIONS);
+  for (let at = 0; at < length; at += 500) {
+    const keys = Array.from({ length: 500 }, (_, n) => `${at + n}`);
+    await shop.wait(
+      Promise.all(keys.map((key) => orders.get(key).put("open"))),
+    );
+  }
+}
+
+Deno.test("a changed function that affects one key needs no new version", async () => {
+  await using shop = new Shop();
+  await fill(shop, 1_000);
+  const { orders, log } = await shop.start({
+    labels: (_, key) => ({ state: key === "777" ? "late" : "open" }),
+  });
+  assertEquals(await shop.wait(orders.count({ state: "late" })), 1);
+  assertEquals(log.of("warn"), []);
+});
+
+Deno.test("a build that changes no label delays searches, but does not stop them for its whole check", async () => {
+  await using shop = new Shop();
+  await fill(shop, 1_000);
+  const minified: LabelOptions = {
+    labels: (s) => ({ state: s.get<string>("state") }),
+  };
+  // Searches wait for half of this timeout, and the check takes 500 ms.
+  const { orders } = await shop.start(minified, 400);
+  await passUntil(shop.clock, () => orders.counters.unlabelledPartitions !== 0);
+  assertEquals(await shop.wait(orders.count({ state: "open" })), 1_000);
+  assertGreater(orders.counters.unlabelledPartitions ?? 0, 0);
+  await passUntil(shop.clock, () => orders.counters.unlabelledPartitions === 0);
+  const again = await shop.start(minified);
+  await passUntil(shop.clock, () => again.orders.counters.ownedPartitions > 0);
+  assertEquals(again.orders.counters.unlabelledPartitions, 0);
 });
 
 const THROWING: LabelOptions = {

@@ -74,6 +74,20 @@ function setUp(
     failInQueue(): Promise<void> {
       return this.exclusive(() => this.#fail());
     }
+    async failAtOnce(): Promise<void> {
+      this.set(-1);
+      await this.#fail();
+    }
+    async failLater(): Promise<void> {
+      this.set(1);
+      await null;
+      throw new Error("refused");
+    }
+    async addLater(): Promise<void> {
+      const value = Number(this.get() ?? 0);
+      await this.wait();
+      this.set(value + 1);
+    }
     wait(): Promise<void> {
       return this.#released.promise;
     }
@@ -112,6 +126,34 @@ const RULES: Readonly<Record<string, Rule>> = {
     async check({ value }) {
       await value.catchFailure();
       assertEquals(await value.get(), undefined);
+    },
+  },
+  "a throw before the first await undoes a method": {
+    file: "undo_log.ts",
+    code: "this.#undo(firstStep, firstEffect);",
+    fault: "{}",
+    async check({ value }) {
+      await assertRejects(() => value.failAtOnce(), Error, "refused");
+      assertEquals(await value.get(), undefined);
+    },
+  },
+  "a throw after the shortest await undoes nothing": {
+    file: "undo_log.ts",
+    code: "isLast && !hasAwaited",
+    fault: "isLast",
+    async check({ value }) {
+      await assertRejects(() => value.failLater(), Error, "refused");
+      assertEquals(await value.get(), 1);
+    },
+  },
+  "a write after an await cannot lose an update": {
+    file: "row_reads.ts",
+    code: "known === undefined || known === present",
+    fault: "true",
+    async check({ value }) {
+      const added = value.addLater();
+      await Promise.all([value.set(5), value.release(), added.catch(String)]);
+      assertEquals(await value.get(), 5);
     },
   },
   "a hook is a transaction": {
