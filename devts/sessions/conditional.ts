@@ -10,7 +10,7 @@ export interface Condition {
 /** New data for a whole session, or changes to it. */
 export type Save =
   | { readonly data: Json }
-  | { readonly changes: readonly Change[] };
+  | { readonly changes: readonly Change[]; readonly before: Json };
 
 /** Name of the method of {@linkcode ConditionalSaves}, which only the adapters call. */
 export const SAVE_IF = Symbol("saveIf");
