@@ -46,9 +46,10 @@ export interface HitCounter {
   hit(key: string, count: 0 | 1, hit: Hit): Promise<Required<Taken>>;
 }
 
-/** Counts evictions, and warns of the first. */
+/** Counts the keys that a full table has evicted or refused, and warns of the first of each. */
 export class Evictions {
   count = 0;
+  refused = 0;
   readonly #logger: Logger;
   readonly maxKeys: number;
 
@@ -60,7 +61,14 @@ export class Evictions {
   add(): void {
     if (this.count++ > 0) return;
     this.#logger.warn(
-      `has ${this.maxKeys} keys, and forgets the least recently used ones early; unless this is a scan of addresses, raise \`maxKeys\``,
+      `has ${this.maxKeys} keys, and forgets those with the lowest counts early; unless this is a scan of addresses, raise \`maxKeys\``,
+    );
+  }
+
+  refuse(): void {
+    if (this.refused++ > 0) return;
+    this.#logger.warn(
+      `has ${this.maxKeys} keys that have used up their limit, and refuses new ones until some expire; unless this is an attack, raise \`maxKeys\``,
     );
   }
 }

@@ -73,24 +73,34 @@ test(
   },
 );
 
-test("evicts the least recently used keys", {
-  limit: 1,
-  window: DAY,
-  maxKeys: 10,
-}, async (limit, { clock }) => {
-  const isAllowed = async (key: string): Promise<boolean> =>
-    (await clock.settle(limit.take(key))).isAllowed;
-  await isAllowed("persistent");
-  for (let i = 0; i < 30; i++) {
-    await isAllowed(`address ${i}`);
-    assertEquals(await isAllowed("persistent"), false);
-  }
-  assertEquals(limit.counters.evicted, 21);
-  assertEquals(
-    [await isAllowed("address 29"), await isAllowed("address 0")],
-    [false, true],
-  );
-});
+test(
+  "evicts the lowest counts, and refuses new keys rather than free a blocked one",
+  {
+    limit: 3,
+    window: DAY,
+    maxKeys: 10,
+  },
+  async (limit, { clock }) => {
+    const take = (key: string, count = 1) =>
+      clock.settle(limit.take(key, count));
+    await take("blocked", 3);
+    await take("busy", 2);
+    for (let i = 0; i < 30; i++) assert((await take(`address ${i}`)).isAllowed);
+    assertEquals(limit.counters.evicted, 22);
+    assertEquals((await take("blocked")).isAllowed, false);
+    assertEquals((await take("busy")).remaining, 0);
+    assertEquals((await take("address 29")).remaining, 1);
+    assertEquals((await take("address 0")).remaining, 2);
+
+    for (let i = 0; i < 8; i++) assert((await take(`flood ${i}`, 3)).isAllowed);
+    assertEquals((await take("new")).isAllowed, false);
+    assertEquals((await take("blocked")).isAllowed, false);
+    assertEquals([limit.counters.refusedKeys], [1]);
+    await clock.settle(limit.reset("busy"));
+    await clock.pass(1_000);
+    assert((await take("new")).isAllowed);
+  },
+);
 
 test(
   "stays idle after the clock is set forward",

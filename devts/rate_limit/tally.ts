@@ -32,6 +32,8 @@ export interface Writer {
 export class Tally {
   /** The earliest end first. */
   slices: readonly Slice[];
+  /** The limit of the last hit on this server, which may differ from key to key. */
+  limit: number | undefined;
 
   constructor(slices: readonly Slice[] = []) {
     this.slices = slices;
@@ -85,6 +87,7 @@ export class Tally {
     writer: Writer,
   ): Taken {
     this.expire(now);
+    if (count > 0) this.limit = limit;
     if (count > 0) this.#add(count, now, now + window, writer);
     const hits = this.used;
     const isAllowed = hits <= limit;

@@ -27,4 +27,6 @@ export interface RateLimitResult {
 export interface RateLimitCounters extends ObjectCounters {
   /** Number of keys whose count was forgotten early, because the node had `maxKeys`. */
   readonly evicted: number;
+  /** Number of calls that were refused because all `maxKeys` keys had used up their limit. */
+  readonly refusedKeys: number;
 }

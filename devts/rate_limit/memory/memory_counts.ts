@@ -59,6 +59,7 @@ export class MemoryCounts implements Counts {
       objects: this.#table.size,
       malformed: this.#peers.malformed,
       evicted: this.#evictions.count,
+      refusedKeys: this.#evictions.refused,
     };
   }
 

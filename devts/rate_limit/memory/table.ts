@@ -2,7 +2,7 @@
 import type { Scope } from "@devts/node";
 import { skippedTime } from "@devts/node/internal";
 import type { Evictions, Operation, Taken } from "../counts.ts";
-import { Lru } from "../lru.ts";
+import { Tallies } from "../tallies.ts";
 import { Tally, type Writer } from "../tally.ts";
 import type { RateLimitRule } from "../types.ts";
 import { type Entry, entryOf, slicesOf } from "./messages.ts";
@@ -24,7 +24,7 @@ function writerOf(number: number): Writer {
 export class CountTable {
   readonly #scope: Pick<Scope, "clock">;
   readonly #rule: RateLimitRule;
-  readonly #tallies: Lru<Tally>;
+  readonly #tallies: Tallies;
   readonly #writer: Writer;
 
   constructor(
@@ -35,7 +35,7 @@ export class CountTable {
     this.#scope = scope;
     this.#rule = rule;
     this.#writer = writerOf(Math.floor(scope.random() * WRITERS));
-    this.#tallies = new Lru(evictions.maxKeys, () => evictions.add());
+    this.#tallies = new Tallies(rule, evictions);
   }
 
   /** Number of keys. */
@@ -58,6 +58,9 @@ export class CountTable {
     else if (operation.kind === "giveBack") tally.giveBack(operation.count);
     else {
       const { hit, count } = operation;
+      if (count > 0 && !this.#tallies.makeRoom(key, now)) {
+        return this.#tallies.refuse(hit);
+      }
       result = hit
         ? tally.hit(hit, count, now, this.#writer)
         : tally.take(this.#rule, count, now, this.#writer);
@@ -75,6 +78,7 @@ export class CountTable {
   /** Merges the count of another server. */
   merge(entry: Entry): void {
     const [key] = entry;
+    if (!this.#tallies.makeRoom(key, this.#now())) return;
     const tally = this.#tallies.entries.get(key) ?? new Tally();
     tally.merge(slicesOf(entry, this.#now()));
     this.#tallies.set(key, tally);

@@ -2,6 +2,7 @@
 import { builtIn, SCANNED } from "@devts/node/objects/internal";
 import { KeyedObject, type ObjectClass } from "@devts/node/objects";
 import type { Hit, Taken } from "../counts.ts";
+import type { Tallies } from "../tallies.ts";
 import { countOf, SLICES, Tally } from "../tally.ts";
 import type { RateLimitRule } from "../types.ts";
 
@@ -25,8 +26,8 @@ export interface CountContext {
   now(): number;
   /** Returns the time by which alarms fire. */
   wallClock(): number;
-  /** Reports that a key was used, and whether it still has a count. */
-  used(key: string, hasCount: boolean): void;
+  /** The counts of all keys, if their storage is memory, which needs a bound. */
+  readonly tallies: Tallies | null;
 }
 
 /** Returns the class of the counts. */
@@ -74,8 +75,11 @@ export class Count extends KeyedObject {
   }
 
   take(count: number, hit?: Hit | null): Taken {
-    const { rule, now: clock } = this.#context;
+    const { rule, now: clock, tallies } = this.#context;
     const now = clock();
+    if (count > 0 && tallies?.makeRoom(this.key, now) === false) {
+      return tallies.refuse(hit);
+    }
     const tally = this.#tally;
     // An object has one owner at a time.
     const writer = {
@@ -87,7 +91,8 @@ export class Count extends KeyedObject {
       : tally.take(rule, count, now, writer);
     if (result.isAllowed && count > 0) this.#cover(count, result, now);
     else if (hit && count > 0) this.#isStored = false;
-    this.#context.used(this.key, tally.slices.length > 0);
+    if (tally.slices.length > 0) tallies?.set(this.key, tally);
+    else tallies?.delete(this.key);
     return result;
   }
 
@@ -103,7 +108,7 @@ export class Count extends KeyedObject {
     this.#reserve = this.#reservedUntil = 0;
     this.#isStored = true;
     this.store.clear();
-    this.#context.used(this.key, false);
+    this.#context.tallies?.delete(this.key);
   }
 
   override onIdle(): void {

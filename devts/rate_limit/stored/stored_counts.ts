@@ -11,7 +11,7 @@ import {
 } from "@devts/node/objects";
 import { memoryStorage, type Storage } from "@devts/node/storage";
 import type { Counts, Evictions, Hit, Taken } from "../counts.ts";
-import { Lru } from "../lru.ts";
+import { Tallies } from "../tallies.ts";
 import type { RateLimitCounters, RateLimitRule } from "../types.ts";
 import { type Count, countClass, type CountContext } from "./count.ts";
 import { Outage } from "./outage.ts";
@@ -68,7 +68,11 @@ export class StoredCounts implements Counts {
   }
 
   get counters(): RateLimitCounters {
-    return { ...this.#counts.counters, evicted: this.#evictions.count };
+    return {
+      ...this.#counts.counters,
+      evicted: this.#evictions.count,
+      refusedKeys: this.#evictions.refused,
+    };
   }
 
   take(key: string, count: number, hit?: Hit): Promise<Taken> {
@@ -130,19 +134,15 @@ export class StoredCounts implements Counts {
     limit: number,
     bounded: (() => Objects<Count>) | null,
   ): CountContext {
-    const keys = new Lru<null>(this.#evictions.maxKeys, (key) => {
-      this.#evictions.add();
-      // If this fails, the count still expires with its window.
-      bounded?.().get(key).reset().catch(() => {});
-    });
+    const rule = { limit, window: this.#options.window };
     return {
-      rule: { limit, window: this.#options.window },
+      rule,
       now: this.#now,
       wallClock: this.#scope.wallClock,
-      used(key, hasCount): void {
-        if (bounded && hasCount) keys.set(key, null);
-        else keys.delete(key);
-      },
+      tallies: bounded && new Tallies(rule, this.#evictions, (key) => {
+        // If this fails, the count still expires with its window.
+        bounded().get(key).reset().catch(() => {});
+      }),
     };
   }
 }
