@@ -168,6 +168,12 @@ export const ALLOWED: readonly Allowed[] = [
     "Only the source shows that a deploy may have changed labels. A false alarm costs a check. Alternative: `labelVersions`.",
   ],
   [
+    "node/common/async_context.ts",
+    "patch",
+    1,
+    "Handlers must not run in the request that has imported devts. No public call returns an empty async context, so it also uses the internals of Deno.",
+  ],
+  [
     "devts/compose/browser_symbols.ts",
     "patch",
     1,
