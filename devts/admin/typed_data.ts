@@ -10,6 +10,9 @@ const MEANT_AS_JSON =
   /^\s*(?:\[\s*)?\{\s*["']|^\s*\[\s*"|^\s*(?:\[\s*)?\{\s*[\w$]+\s*:.*[}\]]\s*$/s;
 /** Matches each of the comments with which a text begins. */
 const LEADING_COMMENTS = /\s*(?:(?:\/\/|#)[^\r\n]*|\/\*.*?\*\/)/gsy;
+/** Matches a text that is one fence of Markdown, which may be cut off, or has lost its backticks. Captures its language and content. */
+const FENCED =
+  /^(?:(?:`{2,}|~{3,})[ \t]*([a-z]\w*)?|json(?=\s*[{[]))((?:(?!```|~~~).)*)[`~]*$/is;
 
 /** Parses data as `textOf` writes it, with stand-ins for dates, bytes and the like. */
 export function dataOf(text: string): unknown {
@@ -56,7 +59,7 @@ function jsonOrString(
   restore: (value: unknown) => unknown,
 ): unknown {
   // "$(cat FILE)" keeps a byte order mark, and garbles that of UTF-16.
-  const text = given.replace(/^\uFEFF/, "");
+  const text = given.replace(/^\uFEFF|^\s*[\u200B\u2060]+(?=\s*[{[`])/, "");
   if (text.startsWith("\uFFFD\uFFFD")) {
     throw new UsageError(
       "DATA is not UTF-8: pass - in its place, and redirect its file into the command",
@@ -68,6 +71,7 @@ function jsonOrString(
     if (error instanceof UsageError) throw error;
     checkQuotes(text);
     checkComments(text);
+    checkFence(text);
     if (!json.test(text)) return text;
     const [first = "", ...others] = text.trim().split(/[\r\n]+/);
     throw new UsageError(
@@ -87,6 +91,19 @@ function isJson(text: string): boolean {
   } catch {
     return false;
   }
+}
+
+/** @throws {UsageError} If a text is JSON in a fence. Other code, and a fence within prose, may be meant as Markdown. */
+function checkFence(text: string): void {
+  const [, language = "", inner = ""] = FENCED.exec(text.trim()) ?? [];
+  const content = inner.replace(/`{1,2}$/, "").trim();
+  const isMeant = /^json/i.test(language) ||
+    /^[{[]/.test(content) && isJson(content) ||
+    language === "" && MEANT_AS_JSON.test(content);
+  if (!isMeant) return;
+  throw new UsageError(
+    "DATA is no valid JSON: it is in a Markdown fence; remove the fence, or pass the text as a JSON string",
+  );
 }
 
 /** @throws {UsageError} If a text is an object or array in JSON after some comments. */

@@ -2,13 +2,14 @@
 import {
   assert,
   assertEquals,
+  assertRejects,
   assertStringIncludes,
   assertThrows,
 } from "@std/assert";
 import { createNode } from "@devts/devts";
-import { jobs } from "@devts/devts/jobs";
 import { KeyedObject, objects } from "@devts/node/objects";
 import { memoryStorage } from "@devts/node/storage";
+import { readData } from "./values.ts";
 import { natsRouter } from "@devts/routing/nats";
 import { NatsServer, SERVER } from "../../routing/nats/_nats_server.ts";
 import { run } from "./_run.ts";
@@ -157,25 +158,38 @@ Deno.test("no error prints the password of a URL in the wrong place", async () =
   }
 });
 
-Deno.test("JSON in a Markdown fence stays a string, with a warning", async () => {
-  await using node = createNode({
-    cluster: "shop",
-    storage: memoryStorage(),
-    logLevel: "none",
-  });
-  const mails = node.use("mails", jobs());
-  await node.start({ listen: "tcp://127.0.0.1:0" });
-  const join = ["--join", node.addresses[0] ?? "", "--cluster", "shop"];
-  const text = '```json\r\n{"to":"ada"}\r\n```';
-  const { errors } = await run(
-    "jobs",
-    "add",
-    "mails",
-    text,
-    "--id",
-    "a",
-    ...join,
-  );
-  assertStringIncludes(errors, "remove the fence");
-  assertEquals((await mails.get("a"))?.data, text);
+Deno.test("JSON in a Markdown fence is refused, and other Markdown stays a string", async () => {
+  const json = '{"to":"ada"}';
+  const fence = "```";
+  for (const parse of [dataOf, eventDataOf]) {
+    for (
+      const text of [
+        `${fence}json\r\n${json}\r\n${fence}\n`,
+        `${fence}\n[1, 2]\n${fence}`,
+        `${fence}js\n${json}\n${fence}`,
+        `${fence}JSON\n42\n${fence}`,
+        `${fence}\n{"to":"ada",}\n${fence}`,
+        `${fence}json\n{"to":`,
+        `~~~ json\n${json}\n~~~`,
+        `\`\`${json}\`\``,
+        `json\n${json}`,
+      ]
+    ) {
+      await assertRejects(
+        () => readData(text, parse),
+        UsageError,
+        "remove the fence",
+      );
+      assertEquals(await readData(JSON.stringify(text), parse), text);
+    }
+    for (
+      const text of [
+        `${fence}sh\nls\n${fence}`,
+        `${fence}\n[info] started\n${fence}`,
+        `Try:\n${fence}json\n${json}\n${fence}`,
+        "json is a format",
+      ]
+    ) assertEquals(await readData(text, parse), text);
+    assertEquals(await readData(`\u200B${json}`, parse), { to: "ada" });
+  }
 });

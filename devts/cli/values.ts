@@ -1,13 +1,8 @@
-// deno-lint-ignore-file no-console -- writes for a person
-
 /** Stored values, as people type and read them at the command line. */
 import { writeValue } from "../admin/map_file.ts";
 import { dataOf } from "../admin/typed_data.ts";
 import { readInput, STANDARD_INPUT } from "./input.ts";
 import { jsonOf } from "./output.ts";
-
-/** Matches an object or an array in a fence of Markdown. */
-const FENCED = /^(`{3,}|~{3,})(?: ?json\w?)?\s*[{[].*[}\]]\s*\1$/is;
 
 /**
  * Reads the argument DATA, or with `-` the standard input.
@@ -20,14 +15,7 @@ export async function readData(
 ): Promise<unknown> {
   if (given === undefined) return undefined;
   const text = given === STANDARD_INPUT ? await readInput(given) : given;
-  const data = parse(text);
-  // It may be meant as Markdown, such as the text of a chat message.
-  if (FENCED.test(text.trim())) {
-    console.error(
-      "Warning: DATA is in a Markdown fence, so it is a string. To pass JSON, remove the fence",
-    );
-  }
-  return data;
+  return parse(text);
 }
 
 /** Returns a value as JSON, with stand-ins for dates, bytes and the like where possible. */
