@@ -27,4 +27,6 @@ Deno.test("a guest lists the queues that it uses, and no others", async () => {
     "mails",
     1,
   ]]);
+  const servers = await passFor(clock, queues.servers(1_000));
+  assertEquals([...servers.keys()], ["mails"]);
 });
