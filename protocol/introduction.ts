@@ -26,6 +26,7 @@ export interface IntroductionFields {
   routing?: readonly string[];
   release?: string;
   starting?: true;
+  seen?: string;
 }
 
 /** Returns true if a text is a valid node id. */
@@ -95,6 +96,7 @@ export function introductionFields(of: Introduction): IntroductionFields {
       { routing: [of.router ?? "", of.membership ?? ""] }),
     ...(of.release !== undefined && { release: of.release }),
     ...(of.isStarting && { starting: true }),
+    ...(of.seenAt !== undefined && { seen: of.seenAt }),
   };
 }
 
@@ -116,6 +118,7 @@ export function readIntroduction(fields: Fields): Introduction {
     ...(membership !== "" && { membership }),
     ...(fields.has("release") && { release: fields.text("release") }),
     ...(fields.has("starting") && { isStarting: true }),
+    ...(fields.has("seen") && { seenAt: fields.text("seen") }),
   };
   const fault = introductionFault(introduction);
   if (fault !== null) throw fields.error(fault);

@@ -220,12 +220,12 @@ async function authorized(
   const { cluster } = peer;
   const verdict = await belief.judge({ key, grant, cluster, now: now() });
   if ("fault" in verdict) throw fail(verdict.fault);
-  const { rights } = verdict;
-  if (rights !== null) return { ...byKey, rights };
+  const { rights, ...term } = verdict;
+  if (rights !== null) return { ...byKey, ...term, rights };
   if (secret === null && keyring !== null) {
     throw fail("its key belongs to a member, but it does not know the secret");
   }
-  return byKey;
+  return { ...byKey, ...term };
 }
 
 /** Describes a claim that the peer lacks, or returns `null`. */

@@ -91,6 +91,8 @@ export interface Introduction {
   readonly release?: string;
   /** `true` while it has not decided whether it may start. */
   readonly isStarting?: true;
+  /** The IP address of the other node, as this one sees it. Only if the connection lacks `local`. */
+  readonly seenAt?: string;
 }
 
 /** Reason for a refused connection. */
@@ -144,6 +146,8 @@ export interface Proven {
   readonly key?: Uint8Array;
   /** Its rights as a guest. Absent for a member, which may do everything. */
   readonly rights?: Rights;
+  /** End of the grant by which it is trusted, in ms since 1970. Absent if it needs none. */
+  readonly until?: number;
 }
 
 /** Result of a handshake: the peer, or a refusal by one of the two sides. */

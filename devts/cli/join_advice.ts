@@ -14,7 +14,12 @@ const ADVICE: readonly (readonly [error: RegExp, advice: string])[] = [
     /it has another secret than this node.*/,
     "it has another secret, or belongs to another cluster: check --secret and --cluster, or CLUSTER_SECRET",
   ],
+  [/(WebSocket), and .*/, "$1: pass --secret FILE"],
   [/; pass `secret` .*/, ": pass --secret FILE, or listen on 127.0.0.1"],
+  [
+    /run both as one user.*/,
+    "run the command as the user of the server, or as root",
+  ],
   [/(already in use).*/, "$1: choose another port"],
   [
     / it may have another secret, or none.*/,

@@ -272,7 +272,7 @@ const KEPT = `
 const LINKED = `
   import { createNode, exitOnSignal } from "@devts/devts";
   import { websocket, webSocketListener } from "@devts/transport/websocket";
-  const options = { cluster: "demo", logLevel: "none", transport: websocket() };
+  const options = { cluster: "demo", logLevel: "none", transport: websocket(), insecure: true };
   const node = createNode({ ...options, id: "server" });
   const [order] = Deno.args;
   const { promise: told, resolve: before } = Promise.withResolvers();

@@ -113,6 +113,8 @@ export function siteNode(
     meta: "site",
     transport: combine(tcp(), websocket()),
     router: hopRouter(),
+    // Pages join without a key, so everybody can. For a public site, admit them as guests.
+    insecure: true,
   });
 }
 

@@ -113,7 +113,7 @@ export class Handshakes {
     options: IntroduceOptions,
     patience: number = this.#options.limits.handshakeTime,
   ): Promise<Introduced> {
-    const { clock, protocol, limits, loop } = this.#options;
+    const { clock, protocol, limits, loop, policy } = this.#options;
     const ended = Promise.withResolvers<never>();
     let isOver = false;
     const start = clock.now();
@@ -134,6 +134,12 @@ export class Handshakes {
       );
     });
     this.#ends.add(end);
+    // A handshake that has ended must not reserve a link.
+    const admit: IntroduceOptions["admit"] = (peer, proven) =>
+      isOver
+        ? { code: "busy", detail: "the handshake is over" }
+        : options.admit(peer, proven);
+    const { refuseStranger } = policy;
     const introduced = protocol.introduce({
       send: (message) => connection.send(message),
       receive: async ({ limit = Infinity } = {}) => {
@@ -150,11 +156,10 @@ export class Handshakes {
       },
     }, {
       ...options,
-      // A handshake that has ended must not reserve a link.
-      admit: (peer, proven) =>
-        isOver
-          ? { code: "busy", detail: "the handshake is over" }
-          : options.admit(peer, proven),
+      admit: refuseStranger
+        ? async (peer, proven) =>
+          await refuseStranger(connection) ?? admit(peer, proven)
+        : admit,
     });
     this.#introductions.add(introduced);
     try {

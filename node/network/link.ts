@@ -134,6 +134,8 @@ export class Link {
   unsent: readonly Frame[] = [];
   /** Digest of the contract that the peer announced, or `null`. */
   readonly contract: string | null;
+  /** The IP address at which the peer sees this node, if it is a member and has said so. */
+  readonly seenAt: string | undefined;
   readonly #owner: LinkOwner;
   readonly #protocol: Protocol;
   readonly #clock: Clock;
@@ -191,6 +193,7 @@ export class Link {
       readonly maxMessage: number;
       readonly proven?: Proven;
       readonly contract?: string | null;
+      readonly seenAt?: string | undefined;
       readonly protocol: Protocol;
       readonly clock: Clock;
       readonly limits: LinkLimits;
@@ -203,6 +206,7 @@ export class Link {
     this.connection = options.connection;
     this.proven = options.proven ?? {};
     this.contract = options.contract ?? null;
+    this.seenAt = options.seenAt;
     this.#inPlace = isInPlace(options.connection) ? options.connection : null;
     this.maxMessage = options.maxMessage;
     this.since = options.clock.now();

@@ -129,10 +129,10 @@ export class LinkHandler implements LinksOwner, DialerOwner, ListenersOwner {
   }
 
   /** A node that listens on all interfaces learns from its links where others can dial it. */
-  #learnAddress(connection: Connection): void {
+  #learnAddress({ connection, seenAt }: Link): void {
     const { localPeer, membership } = this.#parts;
     const { diagnostics } = this.#context;
-    if (localPeer.linked(connection)) {
+    if (localPeer.linked(connection, seenAt)) {
       membership.update();
       const addresses = localPeer.peer.addresses.join(", ");
       diagnostics.info(`other nodes can dial this one at ${addresses}`, {
@@ -206,7 +206,7 @@ export class LinkHandler implements LinksOwner, DialerOwner, ListenersOwner {
     if (isGuest) parts.guests.welcome(peer.id);
     parts.bootstrap.linked(peer.id);
     parts.members.reached(peer.id);
-    this.#learnAddress(connection);
+    this.#learnAddress(link);
     parts.dialer.linked(link);
   }
 

@@ -40,6 +40,8 @@ import type { SecurityPolicy } from "./security.ts";
 const MAX_REFUSED = 256;
 /** Age below which a link that breaks counts against its node, in ms. */
 const SHORT_LIVED = 1_000;
+/** Longest time between two checks of a grant, in ms. The time of day can step, which timers ignore. */
+const GRANT_CHECK = 10_000;
 
 /** The node, as its links use it. */
 export interface LinksOwner extends LinkOwner, LinkAdmissionOwner {
@@ -102,6 +104,8 @@ export class Links {
   readonly #queued = { bytes: 0 };
   /** Refused connections that are still closing, so that the refusal arrives. */
   readonly #refused = new Set<Connection>();
+  /** Cancels the next check of the grant of each link. */
+  readonly #grantChecks = new Map<Link, () => void>();
   #closed = false;
 
   constructor(owner: LinksOwner, options: LinksOptions) {
@@ -219,6 +223,7 @@ export class Links {
       maxMessage: introduction.maxMessage,
       proven,
       contract: introduction.contract ?? null,
+      seenAt: proven.rights ? undefined : introduction.seenAt,
       queued: this.#queued,
       slowLink: typeof slowLink === "function" ? slowLink({ id }) : slowLink,
     });
@@ -228,6 +233,7 @@ export class Links {
     if (isMember(proven)) this.#gater.exempt(remote);
     this.#owner.up(link);
     link.start();
+    if (proven.until !== undefined) this.#endAt(link, proven.until);
     this.#options.loop.start();
   }
 
@@ -265,6 +271,8 @@ export class Links {
   ended(link: Link, error: unknown): void {
     const { id } = link.peer;
     if (this.#links.get(id) === link) this.#links.delete(id);
+    this.#grantChecks.get(link)?.();
+    this.#grantChecks.delete(link);
     const isFault = error !== null && !(error instanceof UnannouncedEnd);
     if (isFault && !this.#closed) this.#countFault(link, error);
   }
@@ -283,6 +291,19 @@ export class Links {
     for (const connection of this.#refused) close(connection, reason);
     const links = [...this.#links.values()];
     await Promise.all([introduced, ...links.map((link) => link.close(reason))]);
+  }
+
+  /** Ends a link when the grant of its peer expires. */
+  #endAt(link: Link, until: number): void {
+    const { clock, wallClock } = this.#options;
+    if (this.#links.get(link.peer.id) !== link) return;
+    const left = until - wallClock();
+    if (left <= 0) return link.end("its grant has expired");
+    const check = (): void => this.#endAt(link, until);
+    this.#grantChecks.set(
+      link,
+      clock.after(Math.min(left, GRANT_CHECK), check),
+    );
   }
 
   async #accept(connection: Connection): Promise<void> {

@@ -4,7 +4,7 @@ import type { Peer } from "@devts/routing";
 import { RELEASE } from "../behaviours/releases.ts";
 import { quoted } from "../common/options.ts";
 import { plainAddress, scopeOf, scopeOfRemote } from "./address.ts";
-import { MAX_ADDRESSES, OwnAddresses } from "./own_addresses.ts";
+import { ipOf, MAX_ADDRESSES, OwnAddresses } from "./own_addresses.ts";
 import { reasonOf } from "../errors.ts";
 import type { Incarnations } from "../types.ts";
 
@@ -69,6 +69,7 @@ export class LocalPeer {
     const isLocal = scopeOfRemote(remote) === "local";
     const { incarnation } = this.#peer;
     const addresses = this.#addresses.announced(local);
+    const seenAt = local === undefined ? ipOf(remote) : null;
     return {
       cluster,
       id,
@@ -80,6 +81,7 @@ export class LocalPeer {
       meta: this.#meta,
       maxMessage,
       release: RELEASE,
+      ...(seenAt !== null && { seenAt }),
       ...(contract !== undefined && { contract }),
     };
   }
@@ -102,8 +104,9 @@ export class LocalPeer {
   }
 
   /** Learns its own IP address from a link. Returns true if it announces others now. */
-  linked({ local }: Ends): boolean {
-    this.#addresses.learn(local);
+  linked({ local, remote }: Ends, seenAt = ""): boolean {
+    if (local === undefined) this.#addresses.learnSeen(remote, seenAt);
+    else this.#addresses.learn(local);
     return this.#updateAddresses();
   }
 

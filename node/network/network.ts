@@ -55,7 +55,7 @@ import { OwnGrant } from "./own_grant.ts";
 import { Peers } from "./peers.ts";
 import { RouterCallbacks, type RouterServices } from "./router_callbacks.ts";
 import { isDirect, isLinking, isQueueing } from "./router_features.ts";
-import { riskOf, type SecurityPolicy } from "./security.ts";
+import { checkProtection, riskOf, type SecurityPolicy } from "./security.ts";
 import { type Relay, Transports } from "./transports.ts";
 import { writeMembership } from "../wire/membership_messages.ts";
 
@@ -122,6 +122,7 @@ export class Network {
     const policy = this.policy = {
       insecure,
       lacksSecret,
+      refuseStranger: parts.refuseStranger,
       security: security && { ...security, encrypted },
     };
     this.#transports = new Transports(transport);
@@ -139,6 +140,7 @@ export class Network {
     );
     this.#isDirect = isDirect(router);
     this.linking = isLinking(router) ? router : null;
+    checkProtection(policy, this.linking !== null);
     this.queueing = isQueueing(router) ? router : null;
     const peers = this.peers = new Peers(clock, router);
     this.framer = new Framer(protocol);
@@ -498,11 +500,6 @@ export class Network {
   // -- Listening and joining --
 
   async #open(router: ConnectingRouter): Promise<number> {
-    if (this.policy.security) {
-      this.#context.diagnostics.warn(
-        "the router opens its own links, which `secret` and `identity` do not protect",
-      );
-    }
     try {
       return await router.open();
     } catch (cause) {

@@ -9,7 +9,8 @@ const MAX_IPS = 4;
 /**
  * The addresses at which other nodes can dial this one. A listener on all interfaces
  * (`0.0.0.0`, `[::]`) has no such address, and a container learns its IP address only when it
- * starts. So the IP address of this end of each link takes its place.
+ * starts. So the IP address of this end of each link takes its place. If a transport does not
+ * know that address, as with QUIC, the other end reports it.
  */
 export class OwnAddresses {
   readonly #advertised: readonly Address[];
@@ -32,6 +33,17 @@ export class OwnAddresses {
     const ip = ipOf(local);
     if (ip === null || this.#ips.includes(ip)) return;
     this.#ips = [...this.#ips, ip].slice(-MAX_IPS);
+  }
+
+  /** Learns an own IP address from the node at `remote`. Only a listener of the same transport makes it credible. */
+  learnSeen(remote: Address, ip: string): void {
+    const scheme = remote.slice(0, remote.indexOf(":") + 1);
+    const listener = this.#listening.find((one) =>
+      one.startsWith(scheme) && isWildcard(one)
+    );
+    if (listener && /^[\da-f.:]{3,45}$/i.test(ip)) {
+      this.learn(withHost(listener, ip));
+    }
   }
 
   /** Returns the addresses to announce; `local` is the own end of the present connection. */
@@ -87,8 +99,8 @@ function isWildcard(address: Address): boolean {
   return scopeOf(address) === "wildcard";
 }
 
-/** Returns the IP address of the own end of a connection, if others can dial it. */
-function ipOf(local: Address | undefined): string | null {
+/** Returns the IP address of one end of a connection, if others can dial it. */
+export function ipOf(local: Address | undefined): string | null {
   const host =
     /^[a-z][a-z0-9+.-]*:\/\/(?:\[([^\]]+)\]|(\d+(?:\.\d+){3}))(?::|$)/i
       .exec(local ?? "");

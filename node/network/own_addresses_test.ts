@@ -67,3 +67,14 @@ Deno.test("OwnAddresses names the listener for both kinds of IP addresses on a h
   assertEquals(own.hidden, undefined);
   assertEquals(own.announced(), ["tcp://[fd00::7]:7946"]);
 });
+
+Deno.test("a reported address counts only if it is an IP address, and for the transport of a listener", () => {
+  const own = new OwnAddresses([]);
+  own.listen(["quic://[::]:7946"]);
+  own.learnSeen("ws://10.0.0.1:80", "10.0.0.9");
+  own.learnSeen("quic://10.0.0.1:7946", "a:b/c");
+  own.learnSeen("quic://10.0.0.1:7946", "");
+  assertEquals(own.announced(), []);
+  own.learnSeen("quic://10.0.0.1:7946", "fd00::7");
+  assertEquals(own.announced(), ["quic://[fd00::7]:7946"]);
+});

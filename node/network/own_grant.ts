@@ -1,4 +1,4 @@
-/** Warns before the grant of this node ends: other nodes then refuse its new connections. */
+/** Warns before the grant of this node ends: other nodes then close its links, and refuse it. */
 import type { Clock } from "@devts/routing";
 import type { Validity } from "./security.ts";
 

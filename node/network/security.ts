@@ -1,7 +1,8 @@
 /**
  * Decides which addresses a node may listen on and dial, by the way it is protected.
  */
-import type { Address, StallLimits } from "@devts/transport";
+import type { Address, Connection, StallLimits } from "@devts/transport";
+import type { Refusal } from "@devts/protocol";
 import type { Keyring } from "@devts/protocol/keyring";
 import { scopeOf } from "./address.ts";
 
@@ -45,27 +46,51 @@ export interface SecurityPolicy {
   readonly insecure: boolean;
   /** `true` if the program has passed `undefined` as the secret. */
   readonly lacksSecret?: boolean;
+  /** Decides whether to refuse whoever is at the other end of a connection. */
+  readonly refuseStranger?:
+    | ((connection: Connection) => Promise<Refusal | null>)
+    | undefined;
 }
 
 /**
  * Returns why a node must not listen on an address, or `null`. Loopback addresses need no
- * protection. All others count as open to everyone.
+ * protection, except for WebSockets, which web proxies pass on. All others count as open to everyone.
  */
 export function listenFault(
   address: Address,
   policy: SecurityPolicy,
 ): string | null {
-  if (policy.insecure || scopeOf(address) === "local") return null;
-  if (policy.security === null) {
-    const advice = policy.lacksSecret
-      ? "the option `secret` is undefined; set the missing environment variable, "
-      : "nodes are not authenticated; " +
-        `pass \`secret\` (\`${SECRET_COMMAND}\` prints one) ` +
-        "or `identity`, listen on 127.0.0.1, ";
-    return `it is not a loopback address, and ${advice}` +
-      "or pass `insecure: true` if everyone who can connect may read and send events";
+  if (policy.insecure) return null;
+  const isLocal = scopeOf(address) === "local";
+  if (policy.security !== null) {
+    return isLocal ? null : plaintextFault(address, policy.security);
   }
-  return plaintextFault(address, policy.security);
+  const isWeb = /^wss?:/i.test(address);
+  if (isLocal && !isWeb) return null;
+  const why = isLocal
+    ? "a proxy can pass anybody on to a WebSocket"
+    : "it is not a loopback address";
+  const advice = policy.lacksSecret
+    ? "the option `secret` is undefined; set the missing environment variable, "
+    : "nodes are not authenticated; " +
+      `pass \`secret\` (\`${SECRET_COMMAND}\` prints one) ` +
+      `or \`identity\`, ${isWeb ? "" : "listen on 127.0.0.1, "}`;
+  return `${why}, and ${advice}` +
+    "or pass `insecure: true` if everyone who can connect may read and send events";
+}
+
+/** @throws {TypeError} If a secret or an identity would not protect a node, or `insecure` contradicts it. */
+export function checkProtection(
+  { security, insecure }: SecurityPolicy,
+  isLinkedByRouter: boolean,
+): void {
+  if (security === null || insecure === isLinkedByRouter) return;
+  throw new TypeError(
+    insecure
+      ? "Cannot create a node with `insecure` and a secret or an identity: use only one of them"
+      : "Cannot create a node with a secret or an identity: its router opens its own links, which they do not protect. " +
+        "Protect the router's server, such as NATS, with its own credentials and TLS. Then remove the option, or keep it for a database with `insecure: true`",
+  );
 }
 
 /** Returns why a node must not dial an address, or `null`. */

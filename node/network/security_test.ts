@@ -20,7 +20,6 @@ const LOCAL = [
   "tcp://[::ffff:127.0.0.1]:0",
   "tcp://localhost:7946",
   "tcp://node.localhost:7946",
-  "ws://127.0.0.1:80/",
   "memory://name",
   "unix:///run/devts.sock",
 ];
@@ -51,7 +50,11 @@ Deno.test("listenFault() refuses other addresses than loopback without a secret,
   for (const address of [...OPEN, ...UNENCRYPTED]) {
     const fault = listenFault(address, NOTHING) ?? "";
     assert(fault.includes("`secret`"), address);
-    assert(fault.includes("127.0.0.1"), address);
+    assertEquals(
+      fault.includes("127.0.0.1"),
+      !address.startsWith("ws:"),
+      address,
+    );
     assert(fault.includes("`insecure: true`"), address);
     assertEquals(listenFault(address, INSECURE), null);
     assert(riskOf(address, INSECURE)?.includes("`insecure` is set"), address);
@@ -78,5 +81,13 @@ Deno.test("listenFault() and dialFault() refuse unencrypted addresses with a sec
 Deno.test("dialFault() allows a node without a secret all addresses", () => {
   for (const address of [...LOCAL, ...OPEN, ...UNENCRYPTED]) {
     assertEquals(dialFault(address, NOTHING), null);
+  }
+});
+
+Deno.test("listenFault() refuses a WebSocket on loopback without a secret, as a proxy may be in front", () => {
+  for (const address of ["ws://127.0.0.1:80/", "wss://localhost/cluster"]) {
+    assert(listenFault(address, NOTHING)?.includes("pass `secret`"), address);
+    assertEquals(listenFault(address, SECURED), null);
+    assertEquals(listenFault(address, INSECURE), null);
   }
 });

@@ -964,9 +964,17 @@ Deno.test("Node never announces a wildcard, and loopback addresses only over loo
     };
   }
   for (
-    const [remote, expected] of [
-      ["tcp://10.0.0.9:1234", ["tcp://10.0.0.7:2"]],
-      ["tcp://127.0.0.1:1234", ["tcp://127.0.0.1:1", "tcp://10.0.0.7:2"]],
+    const [remote, dialled, expected] of [
+      ["tcp://10.0.0.9:1234", "ada.example:2", ["tcp://10.0.0.7:2"]],
+      ["tcp://10.0.0.9:1234", "10.0.0.7:2", [
+        "tcp://10.0.0.7:2",
+        "tcp://10.0.0.7:3",
+      ]],
+      ["tcp://127.0.0.1:1234", "127.0.0.1:1", [
+        "tcp://127.0.0.1:1",
+        "tcp://10.0.0.7:2",
+        "tcp://127.0.0.1:3",
+      ]],
     ] as const
   ) {
     const { node, log } = world.add(`ada-${expected.length}`, {
@@ -980,15 +988,14 @@ Deno.test("Node never announces a wildcard, and loopback addresses only over loo
     const other = world.add(`bob-${expected.length}`, {
       transport: transport("tcp://10.0.0.8:1"),
     });
-    const dialled = remote.startsWith("tcp://10.")
-      ? "10.0.0.7:2"
-      : "127.0.0.1:1";
     await passFor(world.clock, other.node.join(`tcp://${dialled}`));
     await pass(world.clock, 2_000);
     assertEquals(other.node.members.get(node.id)?.addresses, expected);
-    const hidden = log.of("warn").filter((line) => line.includes("advertise"));
-    assertEquals(hidden.length, 1, "its transport does not tell its own end");
-    assertStringIncludes(hidden[0] ?? "", "others cannot dial tcp://0.0.0.0:3");
+    const hidden = log.of("warn").filter((line) =>
+      /others cannot dial tcp:..0.0.0.0:3.*advertise/.test(line)
+    );
+    // Its transport does not tell its own end, and a peer that has dialled a name cannot tell it either.
+    assertEquals(hidden.length, dialled.startsWith("ada") ? 1 : 0);
     await passFor(world.clock, node.close());
     await passFor(world.clock, other.node.close());
   }

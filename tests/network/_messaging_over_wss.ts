@@ -36,7 +36,7 @@ for (const [fact, holds] of Object.entries(MESSAGING)) {
   // The servers close after the nodes, since they wait for their connections.
   await using servers = new AsyncDisposableStack();
   await using stack = new AsyncDisposableStack();
-  const options = { transport: websocket() };
+  const options = { transport: websocket(), insecure: true };
   await holds(await trio(stack, options, (node) => serve(node, servers)));
   console.log(fact);
 }

@@ -31,7 +31,11 @@ const TRANSPORTS: readonly (readonly [
   ["tcp() with a secret", "tcp://127.0.0.1:0", () => ({ secret })],
   ["tls()", "tls://127.0.0.1:0", () => ({ transport: tls(trusting) })],
   ["quic()", "quic://127.0.0.1:0", () => ({ transport: quic(trusting) })],
-  ["websocket()", "ws://127.0.0.1:0", () => ({ transport: websocket() })],
+  [
+    "websocket()",
+    "ws://127.0.0.1:0",
+    () => ({ transport: websocket(), insecure: true }),
+  ],
 ];
 
 /** Routers that relay. Only the node in the middle listens. */

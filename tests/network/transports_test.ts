@@ -1,7 +1,12 @@
 import { assert, assertEquals } from "@std/assert";
 import { createNode, type Logger, type Node } from "@devts/devts";
 import { createSecret } from "@devts/protocol/secret";
-import { combine, type Transport } from "@devts/transport";
+import {
+  combine,
+  type Connection,
+  type Transport,
+  wrapTransport,
+} from "@devts/transport";
 import { quic } from "@devts/transport/quic";
 import { tcp } from "@devts/transport/tcp";
 import { websocket } from "@devts/transport/websocket";
@@ -26,7 +31,7 @@ function make(
     id,
     transport,
     logger: quiet,
-    ...(secret && { secret }),
+    ...(secret ? { secret } : { insecure: true }),
   });
   node.on("say", (text, { from }) => ears.get(node)?.(text, from));
   return node;
@@ -111,4 +116,36 @@ Deno.test("a node with a secret uses QUIC and TLS at the same time", async () =>
   assertEquals(await received(both, [fast, usual]), ["from both", "from both"]);
   assertEquals(await received(fast, [both]), ["from fast"]);
   assertEquals(await received(usual, [both]), ["from usual"]);
+});
+
+Deno.test("nodes on all interfaces learn their address from their peers if connections lack `local`, as with QUIC", async () => {
+  const blind = (): Transport =>
+    wrapTransport(tcp(), {
+      connection: (inner) =>
+        new Proxy(inner, {
+          get(target, name: keyof Connection): unknown {
+            const value = name === "local" ? undefined : target[name];
+            return typeof value === "function" ? value.bind(target) : value;
+          },
+        }),
+    });
+  await using first = make("first", blind());
+  await using second = make("second", blind());
+  await using third = make("third", blind());
+  const entry = (await first.listen("tcp://0.0.0.0:0")).replace(
+    "0.0.0.0",
+    "127.0.0.1",
+  );
+  for (const node of [second, third]) {
+    await node.listen("tcp://0.0.0.0:0");
+    await node.join(entry);
+    assertEquals(node.addresses.map((one) => new URL(one).hostname), [
+      "127.0.0.1",
+    ]);
+  }
+  await met([[third, [first, second]]]);
+  assertEquals(await received(third, [first, second]), [
+    "from third",
+    "from third",
+  ]);
 });

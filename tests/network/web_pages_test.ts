@@ -67,6 +67,7 @@ for (const [name, serve] of Object.entries(WAYS)) {
     const { port, close } = await serve({
       cluster: "test",
       transport: websocket(),
+      insecure: true,
       logger,
     });
     const own = `http://127.0.0.1:${port}`;
@@ -88,7 +89,10 @@ for (const [name, serve] of Object.entries(WAYS)) {
 
 Deno.test("a node without a secret accepts pages of the sites that it lists", async () => {
   const serve = WAYS["a port of its own"];
-  const { port, close } = await serve!(base({ origins: [ELSEWHERE] }));
+  const { port, close } = await serve!({
+    ...base({ origins: [ELSEWHERE] }),
+    insecure: true,
+  });
   assertEquals(await statusFor(port, ELSEWHERE), "101");
   assertEquals(await statusFor(port, "https://other.example"), "403");
   await close();

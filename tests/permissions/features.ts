@@ -35,7 +35,8 @@ export const FEATURES: Readonly<
       secret: createSecret(),
       transport: quic(),
     }),
-  "WebSocket": () => meet("ws://127.0.0.1:0", { transport: websocket() }),
+  "WebSocket": () =>
+    meet("ws://127.0.0.1:0", { transport: websocket(), insecure: true }),
   "`natsRouter()`": join,
   "a secret from a file": async () => {
     const secret = await readSecretFile("secret");
