@@ -22,7 +22,7 @@ import type { BackupOptions, BackupSummary } from "./types.ts";
 import { warningsOf, withWarnings } from "./warnings.ts";
 
 /** Number of attempts to take a snapshot, one each second: at first, and after one was lost, as in a deploy. */
-const ATTEMPTS = 3;
+const ATTEMPTS = 10;
 const ATTEMPTS_AFTER_LOSS = 30;
 /** Maximum number of times that a backup starts again. */
 const MAX_LOSSES = 5;
@@ -31,7 +31,7 @@ const MAX_LOSSES = 5;
  * Writes the objects, the features that build on them, and the coordinations of a running cluster into a file. It has every write
  * that was acknowledged before the call.
  *
- * On PostgreSQL and on one SQLite file, it is a snapshot: the whole cluster as of one moment. Otherwise it has each key
+ * On PostgreSQL and on SQLite, it is a snapshot: the whole cluster as of one moment. Otherwise it has each key
  * as of another moment, and the result has a warning, unless you pass `freeze`.
  *
  * Only its owner can read the file, as it holds session ids. It replaces an earlier backup when it is complete.
@@ -48,7 +48,7 @@ const MAX_LOSSES = 5;
  *
  * @param node Any node of the cluster that is no guest. It needs no features of its own.
  * @param path A file or a pipe; `-` is the standard output.
- * @returns Rejects if the database, or the backup that it would replace, has a feature that no running server has.
+ * @returns Rejects if the storage, or the backup that it would replace, has a feature that no running server has.
  */
 export function backup<E extends object>(
   node: Node<E>,

@@ -1,6 +1,10 @@
 /** Selects the contents of a backup. A part may be missing only if the operator skips it, or a warning names it. */
 import { quoted } from "@devts/node/internal";
-import type { AdminClient, Feature } from "@devts/node/objects/internal";
+import {
+  type AdminClient,
+  type Feature,
+  InventoryClient,
+} from "@devts/node/objects/internal";
 import { type Coordination, Coordinations } from "./coordinations.ts";
 import type { Header } from "./format.ts";
 import { checkReady, checkWhole } from "./freeze.ts";
@@ -22,7 +26,7 @@ export interface Contents {
  * Returns what the running servers have, without the features to skip.
  *
  * @param earlier The backup that the new one would replace.
- * @returns Rejects if the database or that backup has a feature that no running server has.
+ * @returns Rejects if the storage or that backup has a feature that no running server has.
  */
 export async function contentsOf(
   client: AdminClient,
@@ -56,6 +60,10 @@ export async function contentsOf(
     );
   };
   check(stored, "the database");
+  const onDisks = await new InventoryClient(client).onDisks((name) =>
+    !COUNTS.test(name) && !running.includes(name)
+  );
+  check(onDisks, "the file of a server");
   if (earlier?.cluster === client.scope.cluster) {
     check(earlier.features, "the backup that it would replace");
   }
@@ -63,7 +71,7 @@ export async function contentsOf(
   checkWhole(features.filter(isWanted));
   const unreadable = agreed.filter((one) => isWanted(one) && !one.hasKeys)
     .map(({ name }) => name);
-  const known = [...running, ...stored, ...earlier?.features ?? []];
+  const known = [...running, ...stored, ...onDisks, ...earlier?.features ?? []];
   return {
     features: features.filter(isWanted),
     coordinations: agreed.filter((one) => isWanted(one) && one.hasKeys),

@@ -1,6 +1,8 @@
 /** A backup that succeeds is complete. */
 import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { createNode, type Node } from "@devts/devts";
+import { map } from "@devts/devts/state";
+import { sqlite } from "@devts/devts/storage/sqlite";
 import {
   coordination,
   memoryRegisters,
@@ -59,6 +61,36 @@ class Site implements AsyncDisposable {
 const nothing = (): object => ({});
 const agreeing = (node: Node) => ({ one: node.use("one", coordination()) });
 const mailing = (node: Node) => ({ mails: node.use("mails", jobs<string>()) });
+
+Deno.test("a backup of SQLite names each stored feature that no server has, except those that no backup saves", async () => {
+  await using site = new Site();
+  const storage = sqlite(`${site.file}.db`);
+  const old = await site.server(storage, (node) => ({
+    ...agreeing(node),
+    ...mailing(node),
+    cart: node.use("cart", map<number>({ storage })),
+    logins: node.use(
+      "logins",
+      rateLimit({ limit: 5, window: 60_000, storage }),
+    ),
+    unused: node.use("unused", objects(Price)),
+    locks: node.use("locks", coordination()),
+  }));
+  await old.one.add("invoice", 1);
+  await old.mails.add("ada");
+  await old.cart.set("0", 1, { durability: "fsync" });
+  await old.logins.take("ada");
+  await backup(old.node, `${site.file}.all`);
+  await old.node.close();
+  const { node } = await site.server(storage, nothing);
+  await assertRejects(
+    () => backup(node, site.file),
+    Error,
+    'the file of a server has "mails/jobs", "one", which no running server has',
+  );
+  const skip = ["mails/jobs", "one"];
+  assertEquals((await backup(node, site.file, { skip })).warnings, undefined);
+});
 
 Deno.test("the marks of once and the values of a coordination move with the data", async () => {
   await using site = new Site();

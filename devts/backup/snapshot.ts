@@ -5,6 +5,8 @@ import {
   type AdminClient,
   backupServiceOf,
   isSnapshotReply,
+  MAX_PAUSE,
+  ON_SEVERAL_DISKS,
   type SnapshotService,
 } from "@devts/node/objects/internal";
 import type { Contents } from "./contents.ts";
@@ -27,13 +29,15 @@ export class ClusterSnapshot implements AsyncDisposable {
   readonly #asked = new Set<string>();
   /** The server from which each feature is read. */
   readonly #holders = new Map<string, string>();
+  /** If it has several disks: the tables of each server that has taken part. */
+  readonly #peers = new Map<string, readonly string[]>();
 
   private constructor(client: AdminClient) {
     this.#service = backupServiceOf(client.scope).snapshots;
   }
 
   /**
-   * Takes a snapshot. Resolves to a clause that says why there is none.
+   * Takes a snapshot. Resolves to a clause if the storages have none.
    *
    * @param attempts Number of attempts, if a server or its storage fails.
    */
@@ -43,19 +47,29 @@ export class ClusterSnapshot implements AsyncDisposable {
     attempts: number,
     signal: AbortSignal | undefined,
   ): Promise<ClusterSnapshot | string> {
+    let isPaused = false;
     for (let attempt = 1;; attempt++) {
       const snapshot = new ClusterSnapshot(client);
-      const why = await snapshot.#take(contents, signal).catch((error) =>
-        new Error(reasonOf(error))
-      );
+      const why: string | Error | null = await snapshot.#take(
+        contents,
+        isPaused,
+        signal,
+      )
+        .catch((error) => new Error(reasonOf(error)));
       if (why === null) {
         snapshot.#keepRenewing();
         return snapshot;
       }
       await snapshot[Symbol.asyncDispose]();
       signal?.throwIfAborted();
+      if (why === ON_SEVERAL_DISKS) {
+        isPaused = true;
+        continue;
+      }
       if (typeof why === "string") return why;
-      if (attempt >= attempts) return why.message;
+      if (attempt >= attempts) {
+        throw new Error(`${why.message}. Repeat the backup`);
+      }
       await pause(client.scope.clock, INTERVAL, client.scope.signal);
     }
   }
@@ -74,7 +88,8 @@ export class ClusterSnapshot implements AsyncDisposable {
   /** Rejects with a {@linkcode SnapshotLostError} unless all servers still hold it. */
   async confirm(): Promise<void> {
     const { scope } = this.#service;
-    await Promise.all([...new Set(this.#holders.values())].map(async (id) => {
+    const servers = new Set([...this.#holders.values(), ...this.#peers.keys()]);
+    await Promise.all([...servers].map(async (id) => {
       const why = await scope.request(id, "renew", this.#id, {
         timeout: TIMEOUT,
         signal: this.#released.signal,
@@ -101,9 +116,29 @@ export class ClusterSnapshot implements AsyncDisposable {
     );
   }
 
+  /** Lets all servers take snapshots of their disks at one moment. Those that fail or are late do not take part. */
+  async #pause(servers: readonly string[]): Promise<void> {
+    const { scope } = this.#service;
+    const options = { timeout: MAX_PAUSE / 2 };
+    for (const server of servers) this.#asked.add(server);
+    const replies = await Promise.all(
+      servers.map((id) =>
+        scope.request(id, "pause", this.#id, options).catch(() => null)
+      ),
+    );
+    await Promise.all(servers.map(async (id, at) => {
+      const tables = replies[at];
+      const wasPaused = await scope.request(id, "resume", this.#id, {
+        timeout: tables ? TIMEOUT : 1,
+      }).catch(() => false);
+      if (wasPaused && Array.isArray(tables)) this.#peers.set(id, tables);
+    }));
+  }
+
   /** Resolves to `null` once each feature has a server, or to the reason why one cannot. Rejects if a retry may help. */
   async #take(
     { features, coordinations }: Contents,
+    isPaused: boolean,
     signal: AbortSignal | undefined,
   ): Promise<string | null> {
     const { scope } = this.#service;
@@ -112,14 +147,24 @@ export class ClusterSnapshot implements AsyncDisposable {
     const missing = () => all.filter(({ name }) => !this.#holders.has(name));
     let token: string | null = null;
     let failure: string | null = null;
-    for (const server of this.#servers(all)) {
+    const servers = this.#servers(all);
+    if (isPaused) await this.#pause(servers);
+    const peers = servers.filter((id) => this.#peers.has(id));
+    const peersOf = (name: string): string[] =>
+      peers.filter((id) => this.#peers.get(id)?.includes(name));
+    for (const server of isPaused ? peers : servers) {
       const names = missing().map(({ name }) => name);
       if (names.length === 0) break;
       this.#asked.add(server);
       const reply: unknown = await scope.request(
         server,
         "snapshot",
-        { id: this.#id, names, token },
+        {
+          id: this.#id,
+          names,
+          token,
+          ...isPaused && { peers: names.map(peersOf) },
+        },
         { timeout: TIMEOUT, ...signal && { signal } },
       ).catch((error) => {
         failure = `the server "${server}" cannot take one: ${reasonOf(error)}`;
@@ -131,8 +176,12 @@ export class ClusterSnapshot implements AsyncDisposable {
     }
     const [first] = missing();
     if (!first) return null;
-    const { name } = missing().find(({ name }) => reasons.has(name)) ?? first;
-    if (reasons.has(name)) return `${quoted(name)} ${reasons.get(name)}`;
+    const refused = missing().filter(({ name }) => reasons.has(name));
+    const { name } =
+      refused.find(({ name }) => reasons.get(name) !== ON_SEVERAL_DISKS) ??
+        refused[0] ?? first;
+    const why = reasons.get(name);
+    if (why) return why === ON_SEVERAL_DISKS ? why : `${quoted(name)} ${why}`;
     if (failure !== null) throw new Error(failure);
     throw new Error(`no server with the storage of ${quoted(name)} runs`);
   }

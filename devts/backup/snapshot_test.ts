@@ -254,18 +254,18 @@ Deno.test("a snapshot lasts while it is renewed, and then ends by itself", async
   assertMatch(String(await renewAfter(61_000)), /no renewal/);
 });
 
-Deno.test("a backup of replicas names --freeze, and one with it does not", async () => {
+Deno.test("a backup of a storage without snapshots names --freeze, and one with it does not", async () => {
   const cluster = await Cluster.of("a", "b", "c");
   const { warnings } = await cluster.backup(new MemoryFile());
   assertMatch(
     String(warnings),
-    /no snapshot, as "books" has replicas on 3 servers\..*--freeze/,
+    /no snapshot, as "books" is in a storage without snapshots\..*--freeze/,
   );
   const frozen = await cluster.backup(new MemoryFile(), { freeze: true });
   assertEquals(frozen.warnings, undefined);
 });
 
-Deno.test("a backup of two SQLite files names --freeze, and has both", async () => {
+Deno.test("a backup of two SQLite files is a snapshot of both", async () => {
   await using site = new Site();
   const use = (storage?: Storage) => (node: Node) => ({
     ...useOthers(node),
@@ -275,12 +275,7 @@ Deno.test("a backup of two SQLite files names --freeze, and has both", async () 
     sqlite(`${site.folder}/one.db`),
     use(sqlite(`${site.folder}/other.db`)),
   );
-  await source.wallets.get("ada").add(1);
-  assertMatch(
-    String(await site.backUp(source.node)),
-    /"wallets" is in another storage than other features\..*--freeze/,
-  );
-  assertEquals(await (await site.restore(use())).wallets.get("ada").add(1), 2);
+  await checkSnapshot(site, source.node, source);
 });
 
 Deno.test({

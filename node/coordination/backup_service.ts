@@ -192,7 +192,7 @@ export class BackupService {
 }
 
 /** Returns the next registers of a backup in a snapshot, in the order of their UTF-8. */
-async function savedIn(
+export async function savedIn(
   snapshot: Snapshot,
   name: string,
   prefix: string,
@@ -206,7 +206,7 @@ async function savedIn(
       ? saved
       : await savedIn(snapshot, name, prefix, last);
   }
-  const state = await acceptedIn(snapshot.table(name));
+  const state = "table" in snapshot && await acceptedIn(snapshot.table(name));
   return Array.from(state ? decodeState(state).table.keys : [])
     .filter(([key]) =>
       key.startsWith(prefix) && isSaved(key) && compareText(key, after) > 0

@@ -1,6 +1,6 @@
 import { withBackwardList } from "./backward_lists.ts";
 import { type Catalog, CATALOGS } from "./catalog.ts";
-import { withSnapshots } from "./snapshots.ts";
+import { CommitPause, withSnapshots } from "./snapshots.ts";
 import { SortedRows } from "./sorted_rows.ts";
 import {
   type Storage,
@@ -60,7 +60,9 @@ export function memoryStorage(): Storage {
       contents.isOpen = true;
       contents.opening = ++openings;
       tables.set(`t:${name}`, contents);
-      return Promise.resolve(withSnapshots(new MemoryTable(contents), source));
+      return Promise.resolve(
+        withSnapshots(new MemoryTable(contents, source.pause), source),
+      );
     },
   };
   VOLATILE.add(storage);
@@ -72,6 +74,7 @@ function catalogOf(tables: Map<string, TableContents>): Catalog {
   let id: string | undefined;
   let hasDeleted = false;
   return {
+    pause: new CommitPause(),
     get hasDeleted() {
       return hasDeleted;
     },
@@ -115,10 +118,12 @@ function refuse(
 /** A table of {@linkcode memoryStorage}. */
 export class MemoryTable implements StoredTable {
   readonly #contents: TableContents;
+  readonly #pause: CommitPause | undefined;
   #isOpen = true;
 
   /** Opens the contents of a table. */
-  constructor(contents: TableContents) {
+  constructor(contents: TableContents, pause?: CommitPause) {
+    this.#pause = pause;
     this.#contents = contents;
     withBackwardList(
       this,
@@ -155,7 +160,7 @@ export class MemoryTable implements StoredTable {
     for (const { key, value } of rows) {
       this.#contents.rows.set(key, value?.slice() ?? null);
     }
-    return Promise.resolve();
+    return this.#pause?.end ? this.#pause.wait() : Promise.resolve();
   }
 
   close(): Promise<void> {

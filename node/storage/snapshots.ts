@@ -17,7 +17,26 @@ export interface StorageSnapshot {
 
 /** A storage that has snapshots. All its tables have the same one. */
 export interface SnapshotSource {
+  readonly pause: CommitPause;
   snapshot(): Promise<StorageSnapshot>;
+}
+
+/** Delays the acknowledgements of a storage, so that the snapshots of several have the same moment. */
+export class CommitPause {
+  /** Resolves once commits may be acknowledged again; `null` if they may. */
+  end: Promise<unknown> | null = null;
+
+  /** Pauses until a promise resolves. */
+  until(resumed: Promise<void>): void {
+    const end = this.end = Promise.all([this.end, resumed]).then(() => {
+      if (this.end === end) this.end = null;
+    });
+  }
+
+  /** Resolves once no pause is left. */
+  async wait(): Promise<void> {
+    while (this.end) await this.end;
+  }
 }
 
 /** Why a table has no snapshots, as a clause about its feature. */

@@ -37,7 +37,7 @@ import {
 } from "../wire/voter_messages.ts";
 import { VOTE_TIMEOUT } from "./ballots.ts";
 import { Proposer } from "./proposer.ts";
-import { Voter } from "./voter.ts";
+import { newestVotes, Voter } from "./voter.ts";
 import type { VotersContext } from "./voters_context.ts";
 
 /** Time for which a join request counts, in ms. */
@@ -157,8 +157,16 @@ export class Membership {
   /** Where the registers are. What the only voter has accepted is committed. */
   get whereabouts(): Whereabouts {
     if (this.proposer === null || !this.#table) return null;
-    if (this.configuration?.members.length !== 1) return "has several voters";
-    return snapshotSourceOf(this.#table) ?? NO_SNAPSHOTS;
+    const source = snapshotSourceOf(this.#table);
+    const voters = this.configuration?.members.map(({ id }) => id) ?? [];
+    if (!source || voters.length === 1) return source ?? NO_SNAPSHOTS;
+    return {
+      async combine(tables) {
+        const table = await newestVotes(tables, voters);
+        if (table) return { table: () => table };
+        throw new Error(`it lacks a majority of the voters ${listed(voters)}`);
+      },
+    };
   }
 
   get #toVerify(): string[] {

@@ -7,6 +7,7 @@ import type { Scope } from "../../behaviours/scope.ts";
 import { RequestError } from "../../errors.ts";
 import { Packer, unpack, type Wire } from "../../wire/carried_bytes.ts";
 import type { Storage, StoredTable } from "../../storage/types.ts";
+import { backupServiceOf } from "../backup_service.ts";
 import { copyCheckOf } from "../copy_check.ts";
 import type { Counts } from "../counters.ts";
 import { checkAtStart } from "../join_check.ts";
@@ -53,8 +54,13 @@ export function voterRegisters(
   internals.node.expectVoters(voters);
   const check = copyCheckOf(scope);
   if (voters.length > 2) check?.replicated.add(name);
+  const share = storage && voters.includes(id)
+    ? backupServiceOf(scope).snapshots.sharing(scope)
+    : null;
   const open = (): Promise<StoredTable> =>
-    storage?.open({ cluster, name }, scope.logger) ??
+    storage?.open({ cluster, name }, scope.logger).then((one) =>
+      share?.(one) ?? one
+    ) ??
       Promise.reject(new TypeError("There is no storage"));
   const registers = new VoterRegisters({
     id,

@@ -2,6 +2,7 @@
  * A voter. It promises not to accept ballots below a number, and accepts states. It writes
  * each vote to its disk before it answers, so a crash never takes a vote back.
  */
+import { isMajority } from "../../common/majority.ts";
 import { Sleep } from "../../common/sleep.ts";
 import { reasonOf } from "../../errors.ts";
 import type { TableReader } from "../../storage/snapshots.ts";
@@ -56,6 +57,19 @@ export async function acceptedIn(
 ): Promise<Uint8Array | null> {
   const [row] = await table.get([STATE_ROW]);
   return row ? readAccepted(new Reader(row)).state : null;
+}
+
+/** Returns the table with the newest state among those of some voters; `null` unless a majority of `voters` has a state. */
+export async function newestVotes(
+  tables: ReadonlyMap<string, TableReader>,
+  voters: readonly string[],
+): Promise<TableReader | null> {
+  const found = (await Promise.all(voters.map(async (id) => {
+    const table = tables.get(id);
+    const [row] = await table?.get([STATE_ROW]) ?? [];
+    return table && row ? [{ table, ...readAccepted(new Reader(row)) }] : [];
+  }))).flat().sort((a, b) => b.ballot - a.ballot);
+  return isMajority(found.length, voters.length) && found[0]?.table || null;
 }
 
 function readAccepted(reader: Reader): Accepted {

@@ -9,7 +9,7 @@ import type { OutboxReader } from "../../database/outbox.ts";
 import { compareText } from "../../storage/sorted_rows.ts";
 import { type ColdLayout, isCold, isDerived, MARKER } from "../cold/rules.ts";
 import { HEAD, lastErased, withoutErased } from "../log/layout.ts";
-import { keysOnDisk } from "../replica/disk_snapshot.ts";
+import { keysOnDisk, keysOnDisks } from "../replica/disk_snapshot.ts";
 import type { Traits } from "../built_in/traits.ts";
 import {
   DATA,
@@ -103,7 +103,10 @@ export async function exportSnapshot(
 function keysIn(snapshot: Snapshot, name: string): Promise<SnapshotKeys> {
   if ("keys" in snapshot) return Promise.resolve(snapshot.keys(name));
   const all = opened.get(snapshot) ?? new Map<string, Promise<SnapshotKeys>>();
-  const keys = all.get(name) ?? keysOnDisk(snapshot.table(name));
+  const keys = all.get(name) ??
+    ("table" in snapshot
+      ? keysOnDisk(snapshot.table(name))
+      : keysOnDisks(snapshot.tables, snapshot.hosts));
   setBounded(all, name, keys, MAX_OPENED);
   opened.set(snapshot, all);
   return keys;

@@ -1,4 +1,5 @@
 /** The features in a SQLite file, or in memory. */
+import { SAVED, savedIn } from "../../coordination/backup_service.ts";
 import { acceptedIn } from "../../coordination/paxos/voter.ts";
 import { decodeState } from "../../coordination/wire/voter_messages.ts";
 import type {
@@ -84,6 +85,32 @@ export class DiskFeatures implements StoredFeatures {
           decodeState(state).table.keys.get(tableKeyOf(feature))?.value) ??
           null,
       };
+    } finally {
+      await snapshot.close();
+    }
+  }
+
+  /** Returns true if a table has objects, or the marks or values of a coordination. Backups save no other rows. */
+  async needsBackup(name: string): Promise<boolean> {
+    const snapshot = await this.#catalog.snapshot();
+    try {
+      const table = await withJournal(snapshot.table(name));
+      if (await diskIn(table) === 0) {
+        for (const prefix of Object.values(SAVED)) {
+          // Other tables do not decode as votes.
+          const page = await savedIn(snapshot, name, prefix, "").catch(
+            (error) =>
+              error instanceof StorageError ? Promise.reject(error) : [],
+          );
+          if (page.length > 0) return true;
+        }
+        return false;
+      }
+      for (let after: StoredKey | undefined;;) {
+        const page = await nextHeads(table, after);
+        if (page.some(({ size, alarm }) => size > 0 || alarm > 0)) return true;
+        if (!(after = page.at(-1))) return false;
+      }
     } finally {
       await snapshot.close();
     }

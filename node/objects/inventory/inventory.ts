@@ -92,6 +92,12 @@ export class Inventory {
     return this.#scan(stored, (scan) => scan.workFor(addresses));
   }
 
+  async needsBackup(stored: Stored): Promise<boolean> {
+    const { features, names } = await this.#find(stored);
+    return features instanceof DiskFeatures && names.includes(stored.name) &&
+      await features.needsBackup(stored.name);
+  }
+
   async facts(stored: Stored): Promise<Facts> {
     const { features, names } = await this.#find(stored);
     const version = await features.versionOf(names);

@@ -37,6 +37,8 @@ export interface Facts {
 export interface InventoryEvents {
   list(): Listed[];
   measure(request: Stored): FeatureSize;
+  /** Replies with false for a database, which backups ask directly. */
+  needsBackup(request: Stored): boolean;
   facts(request: Stored): Facts;
   work(
     request: Stored & { readonly addresses: readonly string[] },

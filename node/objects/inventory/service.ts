@@ -69,6 +69,10 @@ function serve(inventory: Inventory): void {
     "measure",
     (one, { from }) => inventory.measure(checked(one, from), Infinity),
   );
+  scope.on(
+    "needsBackup",
+    (one, { from }) => inventory.needsBackup(checked(one, from)),
+  );
   scope.on("facts", (one, { from }) => inventory.facts(checked(one, from)));
   scope.on(
     "work",
