@@ -9,7 +9,7 @@ import {
 } from "./updates.ts";
 
 /** Why an update was not applied. After `corrupting`, the content must be loaded again. */
-export type Rejection = "malformed" | "tooLarge" | "corrupting";
+export type Rejection = "malformed" | "tooLarge" | "deleted" | "corrupting";
 
 /** The content of an open document. */
 export class Content implements Disposable {
@@ -48,10 +48,19 @@ export class Content implements Disposable {
     return isSameBytes(missing, other.since(stateVector)) ? null : missing;
   }
 
-  /** Applies an update of a client. */
-  applyUntrusted(update: Uint8Array): Applied | Rejection {
+  /** Applies an update of a client. `deleted` has the writers of deleted documents with this name. */
+  applyUntrusted(
+    update: Uint8Array,
+    deleted?: ReadonlySet<number>,
+  ): Applied | Rejection {
     try {
-      const isInsertion = checkUpdate(update);
+      const writers = checkUpdate(update);
+      // The server may have put their content back.
+      const { clients } = this.#doc.store;
+      if (writers.some((id) => deleted?.has(id) && !clients.has(id))) {
+        return "deleted";
+      }
+      const isInsertion = writers.length > 0;
       if (isInsertion && !this.#hasRoom(update.length)) return "tooLarge";
     } catch {
       return "malformed";

@@ -10,6 +10,7 @@ import { KeyedObject } from "@devts/node/objects";
 import { encodeStateAsUpdate, mergeUpdates } from "yjs";
 import { setBounded } from "@devts/node/internal";
 import { joinParts, lengthOf, PART, type Part, partsOf } from "./parts.ts";
+import { MAX_WRITERS } from "./tombstone.ts";
 import { buildDoc } from "./updates.ts";
 
 /** Number of updates after which they are packed. */
@@ -114,6 +115,25 @@ export class Document extends KeyedObject<DocumentEvent> {
     }
     if (this.#length === 0) return { parts, last };
     return { parts, last, generation: this.#generation() };
+  }
+
+  /** Returns the Yjs client ids that have written this document. */
+  writers(): number[] {
+    const { doc } = buildDoc(joinParts(this.store.list<Part>("part/")));
+    const ids = [...doc.store.clients.keys()].slice(0, MAX_WRITERS);
+    doc.destroy();
+    return ids;
+  }
+
+  /** Returns the ids in the tombstone that this key holds. */
+  deletedWriters(): number[] {
+    return this.store.get<number[]>("deleted") ?? [];
+  }
+
+  /** Adds ids to that tombstone. */
+  addDeletedWriters(ids: readonly number[]): void {
+    const all = new Set([...ids, ...this.deletedWriters()]);
+    this.store.set("deleted", [...all].slice(0, MAX_WRITERS));
   }
 
   /** Deletes all rows, and tells the watchers. */

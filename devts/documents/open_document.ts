@@ -22,6 +22,7 @@ import {
   type Message,
 } from "./messages.ts";
 import type { Refusal, Reports } from "./reports.ts";
+import { tombstoneOf } from "./tombstone.ts";
 import { buildDoc } from "./updates.ts";
 
 /** Interval of the periodic checks, in ms. */
@@ -70,6 +71,8 @@ export class OpenDocument implements ClientListener {
   readonly #closing = new AbortController();
   /** `null` while it loads. */
   #content: Content | null = null;
+  /** The ids in the tombstone of its name. */
+  #deleted: ReadonlySet<number> = new Set();
   /** Work that waits for the content, and the bytes that it holds. */
   readonly #inbox: { readonly run: () => void; readonly length: number }[] = [];
   readonly #outbox: Uint8Array[] = [];
@@ -214,11 +217,11 @@ export class OpenDocument implements ClientListener {
     const content = this.#content;
     if (!content || sender?.isRefused) return true;
     const result = sender
-      ? content.applyUntrusted(update)
+      ? content.applyUntrusted(update, this.#deleted)
       : content.applyStored(update);
     if (typeof result === "string") {
       if (sender) {
-        this.#refuse(sender, result === "tooLarge" ? result : "malformed");
+        this.#refuse(sender, result === "corrupting" ? "malformed" : result);
       }
       if (result === "corrupting") {
         this.#content = null;
@@ -298,11 +301,15 @@ export class OpenDocument implements ClientListener {
 
   /** Reads the whole log: at the start, after a failover, and to replace a corrupt copy. */
   async #load(): Promise<void> {
-    const { name, maxSize, reports } = this.#context;
+    const { name, documents, maxSize, reports } = this.#context;
     // Clients may have built on the updates in the outbox, so a new copy must have them.
     const uncommitted = [...this.#outbox];
     const before = this.#content;
     const updates = await this.#log.readAll();
+    // After the log, as a deletion writes it first.
+    this.#deleted = new Set(
+      await documents.get(tombstoneOf(name)).deletedWriters(),
+    );
     // If the copy became corrupt meanwhile, another load follows.
     if (this.#closing.signal.aborted || this.#content !== before) return;
     if (!before) updates.push(...uncommitted);

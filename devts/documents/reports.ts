@@ -27,6 +27,11 @@ const REFUSALS = {
     reason: "the document would exceed its size limit",
     remedy: "delete content, or raise `maxSize` of documents()",
   },
+  deleted: {
+    code: CloseCode.deleted,
+    reason: "the document was deleted",
+    remedy: "the client has a copy from before that, and must discard it",
+  },
   hocuspocus: {
     code: CloseCode.otherProtocol,
     reason: "the server speaks y-websocket, not Hocuspocus",

@@ -1,6 +1,6 @@
 /** Documents through outages, deletion and long editing, in virtual time. */
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import type { Doc } from "yjs";
+import { applyUpdate, type Doc, encodeStateAsUpdate } from "yjs";
 import { Peer, Servers, updatesOf } from "./_servers.ts";
 import { DocumentLog } from "./log.ts";
 import { partsOf } from "./parts.ts";
@@ -117,6 +117,36 @@ Deno.test("delete() erases a document, also if a server with clients misses it",
   new Peer(servers.at(2), "notes").text.insert(0, "new");
   await clock.pass(1_000);
   assertEquals(await servers.text("notes"), "new");
+});
+
+Deno.test("a client that was offline brings no deleted document back, also after the name was reused", async () => {
+  const servers = await Servers.start(2);
+  const { clock } = servers;
+  const ada = new Peer(servers.at(0), "notes");
+  ada.text.insert(0, "secret");
+  await clock.pass(1_000);
+  ada.close();
+  const copy = encodeStateAsUpdate(ada.doc);
+  const reconnect = async (): Promise<number | undefined> => {
+    const peer = new Peer(servers.at(1), "notes");
+    applyUpdate(peer.doc, copy, peer);
+    await clock.pass(1_000);
+    return peer.closeCode;
+  };
+  await clock.settle(servers.at(0).delete("notes"));
+  assertEquals([await reconnect(), await servers.text("notes")], [4410, ""]);
+  new Peer(servers.at(1), "notes").text.insert(0, "new");
+  await clock.pass(1_000);
+  assertEquals([await reconnect(), await servers.text("notes")], [4410, "new"]);
+  await clock.settle(servers.at(0).delete("notes"));
+  assertEquals(await reconnect(), 4410);
+  await clock.settle(
+    servers.at(0).edit("notes", (doc: Doc) => applyUpdate(doc, copy)),
+  );
+  assertEquals(
+    [await reconnect(), await servers.text("notes")],
+    [undefined, "secret"],
+  );
 });
 
 Deno.test("long updates of two servers do not mix", async () => {

@@ -38,11 +38,11 @@ export interface Applied {
 }
 
 /**
- * Checks what can be checked without the document. Returns `true` if the update inserts anything.
+ * Checks what can be checked without the document. Returns the client ids whose content the update inserts.
  *
  * @throws {Error} If the update is malformed.
  */
-export function checkUpdate(update: Uint8Array): boolean {
+export function checkUpdate(update: Uint8Array): number[] {
   const { structs, ds } = decodeUpdate(update);
   const ends = new Map<number, number>();
   for (const struct of structs) {
@@ -55,7 +55,7 @@ export function checkUpdate(update: Uint8Array): boolean {
   for (const [client, ranges] of ds.clients) {
     for (const { clock, len } of ranges) checkRange(client, clock, len);
   }
-  return structs.length > 0;
+  return [...ends.keys()];
 }
 
 function checkRange(client: number, clock: number, length: number): void {
