@@ -80,6 +80,8 @@ export class GuestFilter {
   readonly #relaying: Relaying | null;
   /** Neighbours that treat this node as a guest. */
   readonly #hosts = new Set<NodeId>();
+  /** `true` once a neighbour has treated this node as a guest, with any router. It stays so between two links. */
+  wasWelcomed = false;
 
   constructor(options: GuestFilterOptions) {
     const { router, membership } = options;
@@ -134,9 +136,9 @@ export class GuestFilter {
 
   // -- Hosts and guests --
 
-  /** Sends a new guest the `welcome`, if the router has relays. */
+  /** Sends a new guest the `welcome`. */
   welcome(id: NodeId): void {
-    if (this.#relaying !== null) this.#sendControl(id, writeWelcome());
+    this.#sendControl(id, writeWelcome());
   }
 
   /**
@@ -145,10 +147,12 @@ export class GuestFilter {
    * @throws {SyntaxError} If the message is malformed.
    */
   receive(from: NodeId, payload: Uint8Array): void {
-    if (this.#relaying === null) return;
+    const { keyId, rights } = this.#options.links.get(from)?.proven ?? {};
     // Both ends of the link have proved that they know the secret of the cluster.
-    if (this.#options.links.get(from)?.proven.keyId !== undefined) return;
+    if (keyId !== undefined) return;
     const message = readFromHost(payload);
+    if (message === "welcome" && !rights) this.wasWelcomed = true;
+    if (this.#relaying === null) return;
     if (message === "welcome") this.#hosts.add(from);
     else if (message !== null && this.#hosts.has(from)) this.#refused(message);
   }

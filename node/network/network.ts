@@ -412,6 +412,11 @@ export class Network {
     return this.#guests.isGuest;
   }
 
+  /** `true` once a neighbour has treated this node as a guest, also without relays. */
+  get wasGuest(): boolean {
+    return this.#guests.wasWelcomed;
+  }
+
   /** Reports events of a node that did not arrive. */
   missed(from: NodeId, missed: number, what: string): void {
     this.#callbacks.missed(from, missed, `${what} did not arrive`);

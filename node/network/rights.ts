@@ -21,6 +21,7 @@ import { Pattern, tokensOf } from "../wire/names.ts";
 import { OPEN, readFrameHeader, readName } from "../wire/stream_frames.ts";
 import {
   PAYLOAD_EVENTS,
+  PAYLOAD_GUEST,
   PAYLOAD_INTEREST,
   PAYLOAD_MEMBERSHIP,
   PAYLOAD_STREAMS,
@@ -103,7 +104,9 @@ export function filterForGuest(
   payload: Uint8Array,
   { handle }: Rights,
 ): Filtered {
-  return filter(payload, handle);
+  return payload[0] === PAYLOAD_GUEST
+    ? { ...NOTHING_DROPPED, payloads: [payload] }
+    : filter(payload, handle);
 }
 
 /** Returns true if a list of rights covers a name. */

@@ -6,6 +6,7 @@ import { memoryStorage, type Storage } from "@devts/devts/storage";
 import { topic } from "@devts/devts/topics";
 import { workflow } from "@devts/devts/workflows";
 import { memoryRegisters } from "@devts/node/coordination";
+import { internalsOf } from "@devts/node/internal";
 import { GUEST, protocolWithGuest } from "../../node/tests/_guests.ts";
 import { virtualWorld } from "../../node/tests/_world.ts";
 
@@ -145,6 +146,11 @@ for (const kind of ["job", "message"]) {
       };
     });
     assert(own && ofGuest);
+    // The owner must not rely on the guest's own refusal.
+    guest.use("liar", (scope) => {
+      internalsOf(scope).node.isGuest = () => false;
+      return {};
+    });
     const pay = (to: string, { publish }: Effects): void =>
       publish(ofGuest.payouts, to);
     if (kind === "job") {
