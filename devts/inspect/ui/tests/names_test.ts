@@ -51,11 +51,28 @@ Deno.test("the dashboard uses names in tables, links and messages, and has the i
     objects: [objectsOf("rooms")],
     warnings: [{ level: "warn", message, age: 0 }],
   };
-  const consumers = [{ name: "audit", error: `no answer of "${B}"` }];
+  const counts = {
+    position: 0,
+    lag: 1,
+    oldestWait: 0,
+    bytes: 0,
+    retrying: 1,
+    failed: 0,
+  };
+  const consumers = [{
+    name: "audit",
+    ...counts,
+    error: `no answer of "${B}"`,
+  }];
   await page.show({
     nodes: [node(A, view), node("ada", {})],
     links: [],
-    topics: [{ name: "sales", stats: { consumers }, hasServer: true }],
+    topics: [{
+      name: "sales",
+      stats: { start: 0, end: 1, bytes: 0, maxAge: 1, maxBytes: 1, consumers },
+      hasServer: true,
+      outboxProblem: null,
+    }],
     known: [
       known(A, { role: "server", host: "one" }),
       known(B, { role: "server", host: "two", goneFor: 5 }),
