@@ -216,7 +216,15 @@ export abstract class KeyedObject<E = unknown> extends Publishing {
    *
    * @example
    * ```ts ignore
-   * this.setAlarm(Date.now() + 60_000);
+   * class Offer extends DefinedObject {
+   *   open(): void {
+   *     this.setAlarm(Date.now() + 60_000);
+   *   }
+   *   override onAlarm(): void {
+   *     this.store.set("isOver", true);
+   *   }
+   * }
+   * const offers = define.objects("offers", Offer);
    * ```
    */
   setAlarm(at: number | Instant | null): void {
