@@ -186,7 +186,7 @@ Deno.test("a dead letter that is discarded while it is retried runs no more", as
   }
 });
 
-Deno.test("a consumer passes a gap among its parked messages", async () => {
+Deno.test("a consumer stops at a gap among its parked messages, until a seek", async () => {
   const world = headWith({ headClass, segmentsOf }, ...repeated("ada", 5_000));
   await world.clock.pass(2_000);
   await report(world, { turn: 0 });
@@ -197,6 +197,10 @@ Deno.test("a consumer passes a gap among its parked messages", async () => {
   const handled: number[] = [];
   let done: number[] = [];
   for (let turn = 4; turn < 100; turn++) {
+    if (turn === 50) {
+      assertEquals(handled, range(0, 1_000));
+      await world.clock.settle(world.head.skip("index", 2_000));
+    }
     handled.push(...done = await report(world, { turn, done, want: 200 }));
     await world.clock.pass(100);
   }
