@@ -23,12 +23,17 @@ export function flip(path: string, at: number, bit = 0): void {
   fs.writeFileSync(path, bytes);
 }
 
-/** Flips a bit in the last byte of each match in a file. */
-export function flipEach(path: string, pattern: RegExp, bit = 0): void {
+/** Flips a bit in the last bytes of each match in a file. A key with two damaged bytes cannot be repaired. */
+export function flipEach(
+  path: string,
+  pattern: RegExp,
+  bit = 0,
+  bytes = 1,
+): void {
   const found = [...fs.readFileSync(path, "latin1").matchAll(pattern)];
   if (found.length === 0) throw new Error(`${path} has no ${pattern}`);
   for (const { index, 0: text } of found) {
-    flip(path, index + text.length - 1, bit);
+    for (let n = 1; n <= bytes; n++) flip(path, index + text.length - n, bit);
   }
 }
 

@@ -64,6 +64,41 @@ function execute(path: string, sql: string): void {
   tool.close();
 }
 
+/** Turns "key e" into "key d", and damages its value too, so that it cannot be repaired. */
+function spoilKey(path: string): void {
+  flipEach(path, /key e|KEY E/g);
+}
+
+Deno.test("a key with one damaged byte returns to its place, at a read or at a write", async () => {
+  using file = await files();
+  const keys = Array.from({ length: 900 }, (_, n) => `row ${100 + n}`);
+  {
+    using storage = inThread(file.path);
+    await (await storage.open(SEATS)).commit(keys.map(row));
+  }
+  const sound = fs.readFileSync(file.path);
+  const found = [...sound.toString("latin1").matchAll(/row \d{3}ROW/g)];
+  const isInterior = ({ index }: RegExpExecArray): boolean =>
+    sound[index & ~4_095] === 2;
+  const some = found.filter((one, n) => isInterior(one) || n % 150 === 0);
+  assert(some.some(isInterior));
+  for (const [n, { index, 0: text }] of some.entries()) {
+    // A byte of the key, or of the key's part of the checksum.
+    for (const at of [0, 4, 6, 15]) {
+      fs.writeFileSync(file.path, sound);
+      flip(file.path, index + at, n % 3);
+      const added = `${text.slice(0, 7)}a`;
+      {
+        using storage = inThread(file.path);
+        const table = await storage.open(SEATS);
+        if (n % 2 === 0) await Array.fromAsync(table.read());
+        await table.commit([row(added)]);
+      }
+      assertEquals(await keysIn(file.path), [...KEYS, ...keys, added].sort());
+    }
+  }
+});
+
 Deno.test("a damaged value is refused until it is replaced, and its neighbours are served", async () => {
   using file = await files();
   flipEach(file.path, /KEY E/g);
@@ -79,8 +114,7 @@ Deno.test("a damaged value is refused until it is replaced, and its neighbours a
 
 Deno.test("a damaged key neither seems absent, nor is hidden by a write", async () => {
   using file = await files();
-  // It becomes "key d".
-  flipEach(file.path, /key e/g);
+  spoilKey(file.path);
   const table = await withRandomReads(await sqlite(file.path).open(SEATS));
   await assertDamage(() => table.commit([row("key dd")]));
   for (const key of ["key d", "key e"]) {
@@ -99,7 +133,7 @@ Deno.test("a damaged key neither seems absent, nor is hidden by a write", async 
 
 Deno.test("checkpoints go on beside a damaged key, and keep the rows that it refuses", async () => {
   using file = await files();
-  flipEach(file.path, /key e/g);
+  spoilKey(file.path);
   // So many rows start a checkpoint, and so long a row skips the log.
   const many = Array.from({ length: 16_384 }, (_, n) => row(`z${n}`));
   const long = { key: "long", value: new Uint8Array(1_048_577) };
@@ -131,7 +165,7 @@ Deno.test("checkpoints go on beside a damaged key, and keep the rows that it ref
 
 Deno.test("damage fails the waiting commits of its table, and none of another", async () => {
   using file = await files();
-  flipEach(file.path, /key e/g);
+  spoilKey(file.path);
   const seats = await withRandomReads(await sqlite(file.path).open(SEATS));
   const other = await withRandomReads(
     await sqlite(file.path).open({ ...SEATS, name: "other" }),

@@ -190,7 +190,7 @@ Deno.test("the timeout of a search names the damaged file", async () => {
     await books.get("one").write(1);
     assertEquals(await books.count(labels()), 1);
   }
-  flipEach(path, /l\["top"\].*?one/gs);
+  flipEach(path, /l\["top"\].*?one/gs, 0, 2);
   await using node = createNode({
     cluster: "shop",
     storage: sqlite(path),

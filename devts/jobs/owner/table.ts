@@ -465,7 +465,13 @@ export class JobTable {
     const jobs = single.concat(this.packs.entries());
     jobs.sort((a, b) => a.number - b.number);
     this.#last = jobs.at(-1)?.number ?? 0;
-    for (const entry of jobs) this.#enter(entry);
+    const isDamaged = (one: Entry): boolean =>
+      one.number === 0 && one.place === "failed";
+    for (const entry of jobs) if (!isDamaged(entry)) this.#enter(entry);
+    for (const { id } of jobs.filter(isDamaged)) {
+      const job = this.#store.get<JobRow>(JOB + id);
+      if (job) this.overwrite(id, { ...job, number: this.nextNumber() });
+    }
     for (const name of rates) this.keys.restoreRate(name);
   }
 

@@ -92,6 +92,8 @@ export interface Traits {
     value: Uint8Array,
     codec: Codec,
   ) => Uint8Array | undefined;
+  /** Returns the value that takes the place of a row whose only replica is damaged. Without one, its key cannot be loaded. */
+  readonly replaceDamaged?: (name: string) => Uint8Array | undefined;
   readonly pending?: PendingData;
   readonly pins?: BackupPins;
 }

@@ -1,7 +1,8 @@
 /**
  * Copies of the servers' files are made at different times. After their restore, a single replica may have the newest
  * version of a key, and an owner that read only a majority would overwrite it. So a host that starts with `acceptLoss`
- * on a used disk reads all replicas of a partition, until anti-entropy has compared them.
+ * on a used disk reads all replicas of a partition, until anti-entropy has compared them. A replica that has forgotten a
+ * deletion meanwhile stores it again: see `head` in `../replica/disk_replica.ts`.
  *
  * The host is ready only then, as its next start reads majorities again. It also waits for the other owners, whose
  * partitions it may get in a failover.

@@ -238,7 +238,10 @@ export class AntiEntropy {
       const isDeleted = isDeletion(newest);
       const isRemoved = compareVersions(newest.version, NO_VERSION) === 0;
       if (reached.length === 0 && (!isDeleted || isRemoved)) return;
-      const isCopied = !isDeleted &&
+      // After a restore, a replica without the key may know of its deletion, which only a load asks.
+      const mayBeErased = quorum.isRestoring &&
+        reached.some((host) => !known.get(host)?.version[0]);
+      const isCopied = !isDeleted && !mayBeErased &&
         await this.#copy(key, newest, known, reached);
       if (!isCopied) different.push(key);
     });

@@ -215,6 +215,11 @@ export class Quorum {
       this.#context.replicaOf(host).select !== undefined;
   }
 
+  /** `true` while the replicas may be copies from different times. */
+  get isRestoring(): boolean {
+    return !this.isCompared && this.#context.restore !== undefined;
+  }
+
   /** Returns the error if the only replica has found a key damaged. */
   damageOf(key: string): Error | undefined {
     const [host = "", ...others] = this.members;

@@ -86,6 +86,60 @@ export async function runNewestCopies(
   );
 }
 
+/**
+ * Restores copies from before and after all books were erased, and another one was written. `old` names the servers whose
+ * copies are from before. Rejects if an erased book returns, or if the other one is lost.
+ */
+export async function runErasedBooks(
+  seed: number,
+  { internalObjects, KeyedObject }: ObjectParts,
+  { old, hasTraffic }: {
+    readonly old: readonly string[];
+    readonly hasTraffic: boolean;
+  },
+): Promise<void> {
+  const servers = new Servers(seed);
+  class ErasableBook extends bookOf(KeyedObject) {
+    override write(line: number): number {
+      if (line >= 0) return super.write(line);
+      this.store.clear();
+      return 0;
+    }
+  }
+  servers.create = (options) =>
+    internalObjects(
+      ErasableBook,
+      { ...options, idle: 1_000 },
+      { partitions: 4, calm: 1_000 },
+    );
+  const copy = (id: string): [string, Disk] => [
+    id,
+    servers.disks.get(id)?.copy() ?? new Disk(),
+  ];
+  await servers.start(...VOTERS);
+  await servers.write("a", 0);
+  await servers.pass(5_000);
+  const before = old.map(copy);
+  await servers.write("a", -1);
+  await servers.pass(300_000);
+  await servers.settle(servers.get("a").books.get("late").write(1));
+  await servers.pass(1_000);
+  const copies = new Map([...VOTERS.map(copy), ...before]);
+  servers.crash(...VOTERS);
+  await servers.pass(2_000);
+  for (const [id, disk] of copies) servers.disks.set(id, disk);
+  servers.options = { voters: VOTERS, acceptLoss: true };
+  await servers.launch(...VOTERS);
+  if (hasTraffic) await servers.read("a");
+  await servers.start();
+  servers.crash(...VOTERS);
+  servers.options = { voters: VOTERS };
+  await servers.start("a", "b");
+  assertEquals((await servers.read("a")).flat(), [], "an erased book is back");
+  const late = servers.get("a").books.get("late");
+  assertEquals(await servers.settle(late.lines()), [1]);
+}
+
 class Operator {
   readonly servers: Servers;
   readonly steps: string[] = [];

@@ -8,7 +8,11 @@ import { KeyedObject } from "../api/keyed_object.ts";
 import { hasParts } from "./_simulation.ts";
 import { internalObjects } from "../objects.ts";
 import { Book, KEYS, Servers, VOTERS } from "./_servers.ts";
-import { runNewestCopies, runRestores } from "./_simulation_restores.ts";
+import {
+  runErasedBooks,
+  runNewestCopies,
+  runRestores,
+} from "./_simulation_restores.ts";
 
 const FIVE = [...VOTERS, "d", "e"];
 
@@ -78,6 +82,48 @@ for (
           runNewestCopies(1, parts, { ids: FIVE, delay: 3_000, hasTraffic }),
         Error,
         "lacks the lines of its newest copy",
+      );
+    },
+  ));
+}
+
+testSeeds(
+  "an erased object stays erased, also if only one copy knows that",
+  4,
+  (seed) =>
+    runErasedBooks(
+      seed,
+      { internalObjects, KeyedObject },
+      { old: seed % 2 === 1 ? ["a"] : ["a", "b"], hasTraffic: seed % 4 < 2 },
+    ),
+);
+
+for (
+  const [name, file, code, fault] of [
+    [
+      "a replica that does not repeat a deletion",
+      "disk_replica.ts",
+      "if (mayBeOutvoted)",
+      "if (false)",
+    ],
+    [
+      "an erased key that is copied without a load",
+      "anti_entropy.ts",
+      " && !mayBeErased",
+      "",
+    ],
+  ] as const
+) {
+  Deno.test(mutantTest(
+    `the simulation finds ${name}`,
+    { file, code, fault, folder: "node/objects/" },
+    ["keyed_object.ts", "objects.ts"],
+    async (parts) => {
+      assert(hasParts(parts));
+      await assertRejects(
+        () => runErasedBooks(1, parts, { old: ["a", "b"], hasTraffic: false }),
+        Error,
+        "an erased book is back",
       );
     },
   ));

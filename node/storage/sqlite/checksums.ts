@@ -8,6 +8,9 @@ import type { DatabaseSync } from "node:sqlite";
 import { crc32 } from "node:zlib";
 import { Damage } from "./errors.ts";
 
+/** The finding for a row whose key is sound. */
+export const DAMAGED_VALUE = "a row has a wrong checksum";
+
 /** Returns the part of a checksum that covers only the key. In SQL, that is `sum >> 32`. */
 export function keySumOf(key: Uint8Array | string): number {
   return crc32(key) >> 16;
@@ -39,7 +42,8 @@ export function checkRow(
   sum: unknown,
 ): void {
   if (sum === null || sum === sumOf(key, value)) return;
-  throw new Damage("a row has a wrong checksum", { key });
+  checkKey(key, keyPartOf(sum));
+  throw new Damage(DAMAGED_VALUE, { key });
 }
 
 /** Returns the names of the columns of a table; none if it does not exist. */

@@ -18,7 +18,7 @@ export interface ScannedFile {
   /** Returns no rows for a table that was deleted. */
   list(name: string, range: Range): readonly ListedRow[];
   setSums(name: string, rows: readonly ListedRow[]): Promise<unknown>;
-  onFailure(error: unknown): void;
+  onFailure(error: unknown, name?: string): void;
 }
 
 /** Scans a file from now on. */
@@ -49,7 +49,7 @@ export class Scan {
     if (this.#isStopped) return;
     this.#timer = setTimeout(async () => {
       this.#after = await this.#step().catch((error) => {
-        this.#file.onFailure(error);
+        this.#file.onFailure(error, this.#names[0]);
         return null;
       });
       if (this.#after === null) this.#names.shift();
