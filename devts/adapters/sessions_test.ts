@@ -336,14 +336,14 @@ Deno.test("sessions() mixes no values of two requests that change the same field
       await afterBoth(hono("old"), fields({}), hono("new")),
       hono("new"),
     );
-    // A slow request undoes no logout, and loses its overlap with that.
+    // A slow request undoes no logout, as other fields stay.
     assertEquals(
       await afterBoth(
         { cookie: 0, ...fields({ user: "ada" }) },
         { cookie: 1, ...fields({ flash: ["Bye"] }) },
         { cookie: 2, ...fields({ user: "ada", flash: {}, theme: "dark" }) },
       ),
-      { cookie: 2, ...fields({ flash: ["Bye"] }) },
+      { cookie: 2, ...fields({ flash: {}, theme: "dark" }) },
     );
   }));
 

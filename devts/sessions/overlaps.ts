@@ -6,15 +6,18 @@ import {
   type Change,
   changesBetween,
   fieldsBetween,
+  isObject,
   type Json,
   valueAt,
 } from "./changes.ts";
 
 const DAY = 86_400_000;
 const ISO_TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d/;
+/** The fields of middleware that belong to no others: flash messages, those of Passport, and tokens against CSRF. */
+const SEPARATE = /^(?:flash|messages)$|[cx]srf/i;
 
 /**
- * Returns the changes to apply to a stored session. If others have given one of their fields another value since
+ * Returns the changes to apply to a stored session: `changes` itself, unless it loses. If others have given one of their fields another value since
  * `before`, and have changed further fields, the earlier saves win. Only what a logout does is applied then.
  *
  * @param now The time in ms since 1970.
@@ -29,18 +32,18 @@ export function withoutOverlap(
     "value" in change
       ? changesBetween(valueAt(from, change.path), change.value, change.path)
       : [change];
-  // Many applications renew a time in each request.
-  const isRenewal = (change: Change): boolean =>
-    change.path[0] === "cookie" ||
+  // Middleware changes such fields in any request, and many applications renew a time in each.
+  const isSeparate = (change: Change): boolean =>
+    change.path[0] === "cookie" || SEPARATE.test(change.path.at(-1) ?? "") ||
+    isHonoFlash(change, before) ||
     partsOf(change).every((part) => "value" in part && isTime(part.value, now));
+  // A deletion pairs no values.
   const differs = (change: Change): boolean =>
-    "value" in change
-      ? partsOf(change, stored).length > 0
-      : valueAt(stored, change.path) !== undefined;
-  const own = changes.filter((change) => !isRenewal(change));
+    "value" in change && partsOf(change, stored).length > 0;
+  const own = changes.filter((change) => !isSeparate(change));
   if (own.length === 0) return changes;
   const theirs = new Set(
-    fieldsBetween(before, stored).filter((change) => !isRenewal(change)).map(
+    fieldsBetween(before, stored).filter((change) => !isSeparate(change)).map(
       fieldOf,
     ),
   );
@@ -57,6 +60,11 @@ export function withoutOverlap(
 
 function fieldOf({ path }: Change): string {
   return JSON.stringify(path);
+}
+
+function isHonoFlash(change: Change, before: Json): boolean {
+  const entry = "value" in change ? change.value : valueAt(before, change.path);
+  return change.path[0] === "_data" && isObject(entry) && entry.flash === true;
 }
 
 function isRemoval(change: Change): boolean {

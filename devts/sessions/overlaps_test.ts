@@ -1,4 +1,4 @@
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertStringIncludes } from "@std/assert";
 import { createNode } from "@devts/devts";
 import { memoryStorage } from "@devts/node/storage";
 import type { Json } from "./changes.ts";
@@ -15,7 +15,7 @@ const hono = (fields: Json): Json => ({
   _data: Object.fromEntries(
     Object.entries(fields).map((
       [name, value],
-    ) => [name, { value, flash: false }]),
+    ) => [name, { value, flash: name === "notice" }]),
   ),
 });
 
@@ -40,6 +40,29 @@ const CASES: Record<string, readonly [Json, Json, Json, Json]> = {
     { views: 2, flash: undefined, theme: "dark" },
     { views: 2, flash: undefined, locale: "de" },
     { views: 2, theme: "dark", locale: "de" },
+  ],
+  "flash messages and tokens against CSRF cost no login": [
+    {},
+    { flash: { info: ["Added"] }, csrfSecret: "a", cart: ["tea"] },
+    { flash: { info: ["Welcome"] }, csrfSecret: "b", user: "ada" },
+    {
+      flash: { info: ["Welcome"] },
+      csrfSecret: "b",
+      cart: ["tea"],
+      user: "ada",
+    },
+  ],
+  "nor do the flash messages of Hono": [
+    hono({}),
+    hono({ notice: "Added", cart: ["tea"] }),
+    hono({ notice: "Welcome", user: "ada" }),
+    hono({ notice: "Welcome", cart: ["tea"], user: "ada" }),
+  ],
+  "a deletion costs no login": [
+    { returnTo: "/" },
+    { returnTo: "/cart", theme: "dark" },
+    { returnTo: undefined, user: "ada" },
+    { theme: "dark", user: "ada" },
   ],
   "renewed times and cookies are no overlap": [
     { seen: NOW, at: "2030-01-01T00:00:00Z", cookie: { maxAge: 1 } },
@@ -86,3 +109,19 @@ for (const [name, [before, first, second, result]] of Object.entries(CASES)) {
     }
   });
 }
+
+Deno.test("the log names the fields of a save that loses", async () => {
+  const lines: string[] = [];
+  const warn = (line: string): void => void lines.push(line);
+  await using node = createNode({
+    cluster: "test",
+    storage: memoryStorage(),
+    logger: { debug() {}, info() {}, warn, error: warn },
+  });
+  const all = node.use("all", sessions());
+  await all.create("a", SHOP, HOUR);
+  await all.change("a", SHOP, OWN, HOUR);
+  assertEquals(lines, []);
+  await all.change("a", SHOP, { ...SHOP, ...BANK }, HOUR);
+  assertStringIncludes(lines.join(), 'has lost its changes to "team"');
+});
