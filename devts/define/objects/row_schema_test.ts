@@ -241,6 +241,35 @@ Deno.test("a write keeps the fields that its schema hides, and deletes those tha
   );
 });
 
+Deno.test("hidden fields stay with their id", () => {
+  const item = z.object({ id: z.string(), n: z.int() });
+  const [a, b, c] = ["a", "b", "c"].map((id) => ({ id, n: 1 }));
+  const old = [{ ...a, tax: 1 }, { ...b, tax: 2 }];
+  assertEquals(
+    storedAfter(z.array(item), old, [{ ...b, n: 5 }, c]),
+    [{ ...b, n: 5, tax: 2 }, c],
+  );
+  assertEquals(storedAfter(item, old[0], b), b);
+  assertThrows(
+    () => storedAfter(z.array(item), old, [{ ...a, n: 5 }, { ...a, n: 6 }]),
+    TypeError,
+    "no unique `id`",
+  );
+});
+
+Deno.test("a migration that reads the clock fails each read", () => {
+  const { store } = storeOf(
+    {
+      schema: z.object({ at: z.number() }),
+      migrations: [() => ({ at: Date.now() })],
+    },
+    {},
+  );
+  for (let n = 0; n < 20; n++) {
+    assertThrows(() => store.get("row"), TypeError, "at each read");
+  }
+});
+
 Deno.test("a write drops the fields that a migration removes or the schema converts", () => {
   const schema = z.object({ name: z.string() });
   const renaming = z.looseObject({})

@@ -12,6 +12,8 @@ import type { MigratedRow, RowSchemas } from "./row_types.ts";
 
 const ROWS = Symbol("rows");
 const MIGRATED: OptionNames<MigratedRow> = { schema: true, migrations: true };
+/** Maximum number of looks at a clock that may stand still, as in a test. They take a few ms. */
+const MAX_LOOKS = 100_000;
 
 type Base = abstract new () => object;
 
@@ -82,5 +84,11 @@ function formatOf(name: string, row: unknown): RowFormat {
   return {
     migrations,
     parse: (value, isStored) => parseStored(schema, value, isStored),
+    spinToNextMs,
   };
+}
+
+function spinToNextMs(): void {
+  const start = Date.now();
+  for (let n = 0; n < MAX_LOOKS; n++) if (Date.now() !== start) return;
 }

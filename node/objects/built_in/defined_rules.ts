@@ -27,6 +27,8 @@ export interface RowFormats {
 
 /** The format of a row, or of a family of rows. */
 export interface RowFormat {
+  /** Blocks until the clock that migrations see has moved on. That need not be the clock of the node. */
+  spinToNextMs?(): void;
   /** Each converts a value to the next version. So their number is the current version. */
   readonly migrations: readonly ((old: unknown) => unknown)[];
   /** Returns the output of the schema, or throws why a value does not fit. A stored value has no `undefined` properties. */

@@ -22,6 +22,9 @@ export function withHidden(
 ): unknown {
   const all = [stored, read, next] as const;
   if (areAll(all, isRecord)) {
+    const [oldId, id] = [idOf(read), idOf(next)];
+    // Another thing takes the place, and must not inherit the fields.
+    if (oldId !== undefined && id !== undefined && oldId !== id) return next;
     const [a, b, c] = all.map((one) => new Map(Object.entries(one)));
     const merged = a && b && c && mergeFields(a, b, c, identify);
     return merged ? Object.fromEntries(merged) : next;
@@ -33,6 +36,17 @@ export function withHidden(
   if (!areAll(all, (one) => one instanceof Set)) return next;
   const merged = mergeItems([...all[0]], [...all[1]], [...all[2]], identify);
   return merged ? new Set(merged) : next;
+}
+
+function idOf(value: unknown): unknown {
+  const id = isRecord(value) ? value.id : undefined;
+  return typeof id === "object" || id === "" ? undefined : id;
+}
+
+/** Returns the position of each id; `null` unless each item has one of its own. */
+function positionsOf(items: readonly unknown[]): Map<unknown, number> | null {
+  const all = new Map(items.map((item, at) => [idOf(item), at]));
+  return all.size === items.length && !all.has(undefined) ? all : null;
 }
 
 function areAll<T>(
@@ -61,7 +75,7 @@ function mergeFields<K>(
   return merged;
 }
 
-/** Items have no names, so only an unchanged one can be recognized. */
+/** Without ids, only an unchanged item can be recognized. */
 function mergeItems(
   stored: readonly unknown[],
   read: readonly unknown[],
@@ -75,6 +89,14 @@ function mergeItems(
   );
   const hides = (at: number): boolean => !Object.is(whole[at], read[at]);
   if (!read.keys().some(hides)) return null;
+  const positions = positionsOf(next) && positionsOf(read);
+  if (positions) {
+    return next.map((item) => {
+      const at = positions.get(idOf(item));
+      if (at === undefined) return item;
+      return withHidden(stored[at], read[at], item, identify);
+    });
+  }
   const unused = Map.groupBy(read.keys(), (at) => identify(read[at]));
   const matches = next.map((item) => unused.get(identify(item))?.shift());
   if (matches.includes(undefined) && [...unused.values()].flat().some(hides)) {
