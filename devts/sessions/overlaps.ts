@@ -68,8 +68,10 @@ function isHonoFlash(change: Change, before: Json): boolean {
 }
 
 function isRemoval(change: Change): boolean {
-  return "isDeleted" in change || change.value === null ||
-    change.value === false;
+  if ("isDeleted" in change) return true;
+  const { value } = change;
+  return value === null || value === false || value === "" ||
+    Array.isArray(value) && value.length === 0;
 }
 
 /** A number counts if it is within a day of now, in ms or in seconds. */

@@ -35,6 +35,12 @@ const CASES: Record<string, readonly [Json, Json, Json, Json]> = {
     { ...BANK, user: undefined, token: null, isIn: false, passport: {} },
     { ...OWN, token: null, isIn: false, passport: {} },
   ],
+  "so does a logout that empties values": [
+    { ...SHOP, user: "ada", rights: ["pay"] },
+    OWN,
+    { ...BANK, user: "", rights: [] },
+    { ...OWN, user: "", rights: [] },
+  ],
   "the same change in both is no overlap": [
     { views: 1, flash: "hello" },
     { views: 2, flash: undefined, theme: "dark" },
