@@ -518,8 +518,10 @@ Deno.test("map() rejects a SQLite file in which one bit has changed, and names t
     await assertRejects(() => cart.set("x", "y"), WriteError, why);
     assertEquals(cart.size, 0);
   }
-  // The file has not changed.
-  assertEquals(await Deno.readFile(path), file);
+  // Only the third page has changed, which counts the commits.
+  const after = await Deno.readFile(path);
+  after.set(file.subarray(2 * 4_096, 3 * 4_096), 2 * 4_096);
+  assertEquals(after, file);
   await Deno.remove(folder, { recursive: true });
 });
 
