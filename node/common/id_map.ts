@@ -68,7 +68,13 @@ export class IdMap<V> {
 
   /** Returns all values, as a rule the oldest one first. */
   values(): readonly V[] {
-    return this.entries().map(([, value]) => value);
+    const values: V[] = [];
+    const { length } = this.#ids;
+    for (let i = 1; i <= length; i++) {
+      const value = this.#values[(this.#lastId + i) & (length - 1)];
+      if (value !== undefined) values.push(value);
+    }
+    return values;
   }
 
   /** Returns all entries, as a rule the oldest one first. */

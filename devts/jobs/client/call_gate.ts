@@ -1,67 +1,46 @@
-/**
- * Lets the calls for single jobs wait their turn. An owner refuses calls once a thousand wait for a commit, which
- * `Promise.all(ids.map(…))` would otherwise reach.
- */
+/** Lets the calls for single jobs take turns, so that `Promise.all(ids.map(…))` waits here, and not at the owner. */
+import type { Scope } from "@devts/node";
 import { TimeoutError } from "@devts/node/objects";
-import { JobError } from "../errors.ts";
+import { gateOf, PacedBacklog } from "@devts/node/objects/internal";
 
-/** Maximum number of calls that are under way, and of those that wait. */
-const MAX_CALLS = 100;
-const MAX_WAITING = 250_000;
+/** Bounds of the number of calls that are under way. */
+const WINDOWS = { min: 100, max: 100 };
 
 /** Limits the calls of this node that are under way. */
 export class CallGate {
-  readonly #queue: string;
-  /** The calls that wait by their numbers, which rise from `#first` up to `#end`. */
-  readonly #waiting = new Map<number, PromiseWithResolvers<void>>();
-  #first = 0;
-  #end = 0;
-  #calls = 0;
+  readonly #scope: Scope;
+  readonly #backlog: PacedBacklog;
+  readonly #timeout: number;
+  readonly #refuse: (why: string) => Error;
 
-  /** `queue` is the name for errors. */
-  constructor(queue: string) {
-    this.#queue = queue;
+  /** `timeout` is in ms, and `refuse` returns the error of a refused call. */
+  constructor(scope: Scope, timeout: number, refuse: (why: string) => Error) {
+    this.#refuse = refuse;
+    this.#scope = scope;
+    this.#backlog = new PacedBacklog(gateOf(scope), scope.clock, WINDOWS);
+    this.#timeout = timeout;
   }
 
   /**
-   * Makes a call once it is its turn.
+   * Makes a new call of the application once it is its turn.
    *
-   * @throws {JobError} If too many calls wait.
+   * @throws {JobError} If the node refuses it.
    */
   async pass<T>(call: () => Promise<T>): Promise<T> {
-    if (this.#calls < MAX_CALLS) this.#calls++;
-    else await this.#wait();
-    const end = this.#end;
-    try {
-      return await call();
-    } catch (error) {
-      // Calls that have waited for the whole time limit fail with this one.
-      if (error instanceof TimeoutError) {
-        while (this.#first < end) this.#shift()?.reject(error);
-      }
-      throw error;
-    } finally {
-      const next = this.#shift();
-      if (next) next.resolve();
-      else this.#calls--;
-    }
+    const why = this.#backlog.refusal(1, 0, this.#timeout);
+    if (why === null) return await this.continue(call);
+    throw this.#refuse(why);
   }
 
-  #wait(): Promise<void> {
-    if (this.#waiting.size >= MAX_WAITING) {
-      throw new JobError(
-        this.#queue,
-        `Cannot call "${this.#queue}": ${MAX_WAITING} calls wait on this node; await some before you make more`,
+  /** Does the same for a call of work that has begun, which is never refused. */
+  continue<T>(call: () => Promise<T>): Promise<T> {
+    const { clock, name } = this.#scope;
+    const deadline = clock.now() + this.#timeout;
+    return this.#backlog.run(call, () => {
+      if (clock.now() < deadline) return;
+      throw new TimeoutError(
+        `Cannot call "${name}" in time: its owner has not answered the earlier calls of this node. This one has not run`,
       );
-    }
-    const turn = Promise.withResolvers<void>();
-    this.#waiting.set(this.#end++, turn);
-    return turn.promise;
-  }
-
-  #shift(): PromiseWithResolvers<void> | undefined {
-    const next = this.#waiting.get(this.#first);
-    if (next) this.#waiting.delete(this.#first++);
-    return next;
+    });
   }
 }

@@ -8,6 +8,8 @@ import type { Objects } from "../api/types.ts";
 /** The result of the internal factories. */
 export interface InternalObjects<T extends KeyedObject<never>>
   extends Objects<T>, Labelled {
+  /** Counts work that the gate has refused before it became a call. */
+  countRefusal(): void;
   /** `null` unless this node has `callOnly`. */
   readonly servers: ServerMonitor | null;
   /** `true` while the objects cannot begin, as servers with an earlier version of the application lack them. */

@@ -69,6 +69,8 @@ export interface Traits {
    * result stored if the object changes meanwhile.
    */
   readonly idempotent?: ReadonlySet<string>;
+  /** The methods that bring new work of the application. Their calls have an order, and pass the gate of their node. */
+  readonly admitted?: ReadonlySet<string>;
   /**
    * Returns true if the caller of a synchronous method can do without its result. `null` is stored instead, so that is
    * what a retry gets. The method still runs only once.

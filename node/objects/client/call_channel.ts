@@ -10,6 +10,7 @@ import { FOR_SERVERS } from "../outbox/durable_calls.ts";
 import { outsideRequest } from "../../common/async_context.ts";
 import { Reader, Writer } from "../../wire/bytes.ts";
 import {
+  markHandler,
   maxCallSize,
   maxReplySize,
   readCall,
@@ -19,15 +20,16 @@ import {
   type ReceivedCall,
   type Reply,
   type SentCall,
+  type SentId,
   TRACE_METHOD,
-  withHandler,
   writeCall,
   writeCaller,
   writeReply,
   writeTicket,
 } from "../wire/call_messages.ts";
 import { type Packer, unpack } from "../../wire/carried_bytes.ts";
-import type { Encoder } from "../wire/encoded_values.ts";
+import { type Encoder, lengthOf } from "../wire/encoded_values.ts";
+import { type Gate, ownerGateOf } from "../admission/gate.ts";
 import {
   MISSED,
   readTableNumber,
@@ -47,6 +49,8 @@ const MIN_ROOM = 512;
 /** Interval at which a node tries to report lost replies to a caller, and for how long, in ms. */
 const RETRY = 200;
 const GIVE_UP = 30_000;
+/** Length of arguments from which the owner counts them, in bytes. The windows of the callers bound the shorter ones. */
+const LONG = 1_024;
 
 /** Options of a {@linkcode CallChannel}. */
 export interface CallChannelContext {
@@ -92,6 +96,7 @@ export class CallChannel {
   readonly #target: CallTarget;
   readonly #context: CallChannelContext;
   readonly #packer: Packer;
+  readonly #gate: Gate;
   /** Maximum length of a message, in bytes. */
   readonly #maxLength: number;
   readonly #calls = new Map<string, Outbox>();
@@ -105,6 +110,7 @@ export class CallChannel {
     const { scope } = context;
     this.#target = target;
     this.#context = context;
+    this.#gate = ownerGateOf(scope);
     this.#packer = context.exchange.packer;
     this.#maxLength = context.exchange.maxBody;
     const options = { reuseBytes: true };
@@ -284,7 +290,13 @@ export class CallChannel {
       let call = readCall(reader, caller);
       const carrier = call.method === TRACE_METHOD ? call : null;
       if (carrier) call = readCall(reader, caller);
-      const { ticket } = call;
+      const { ticket, id } = call;
+      const length = lengthOf(call.args);
+      const bytes = length >= LONG && id.after !== undefined ? length : 0;
+      if (bytes > 0 && !this.#gate.hasRoom(bytes, false)) {
+        this.#reply(from, caller, ticket, "wait");
+        continue;
+      }
       let reply: Reply | Promise<Reply>;
       try {
         const args = encoder.decodeList(call.args);
@@ -297,7 +309,7 @@ export class CallChannel {
         reply = encodeError(error);
       }
       if (isPromise(reply)) {
-        this.#replyLater(from, caller, ticket, reply);
+        this.#replyLater(from, ticket, id, bytes, reply);
       } else this.#reply(from, caller, ticket, reply);
     }
   }
@@ -309,20 +321,29 @@ export class CallChannel {
     now: number,
   ): Reply | Promise<Reply> {
     const [trace, line] = this.#context.encoder.decodeList(carrier.args);
-    const marked = line === undefined
-      ? call
-      : { ...call, id: withHandler(call.id, line) };
+    markHandler(call.id, line);
     const run = (): Reply | Promise<Reply> =>
-      this.#context.runner.run(marked, args, now);
+      this.#context.runner.run(call, args, now);
     return this.#context.runner.traced(trace, call.key, call.method, run);
   }
 
+  /** `bytes` count at the gate until then. */
   #replyLater(
     to: string,
-    caller: string,
     ticket: number,
+    id: SentId,
+    bytes: number,
     reply: Promise<Reply>,
   ): void {
+    const { caller } = id;
+    if (id.wantsNotice) {
+      id.onRunning = () => this.#reply(to, caller, ticket, "running");
+    }
+    if (bytes > 0) {
+      this.#gate.hold(bytes);
+      const free = (): void => this.#gate.free(bytes);
+      reply.then(free, free);
+    }
     reply.then((reply) => this.#reply(to, caller, ticket, reply))
       .catch((error) => this.#failed(error));
   }

@@ -17,8 +17,16 @@ import { nodeOf, type PartitionEntry } from "../placement/table.ts";
 export const NO_SERVER =
   "no server is known that stores them; check that enough of them run with a `storage`";
 
+/** Why an owner has refused a call. */
+export const NO_ROOM =
+  "1,000 of its async methods run, and none has ended for 2 s; make fewer such calls at a time, or use several keys";
+export const NO_ROOM_FOR_KEY =
+  "too many calls of this key run, or had an idempotencyKey within a minute";
+export const OTHER_ARGUMENTS =
+  "an earlier call had this idempotencyKey, but other arguments; give each call a key of its own, and let a retry pass the same values, not a new time or random id";
+
 /** Describes a call: `CLASS "KEY"`, and the name of the method. */
-interface CallTitle {
+export interface CallTitle {
   readonly title: string;
   readonly method: string;
 }
@@ -26,7 +34,7 @@ interface CallTitle {
 /** Returns the error of a call that the node refuses to send. */
 export function refusedCall(
   { title, method }: CallTitle,
-  reason: "closed" | "conflict" | "full" | "method",
+  reason: "closed" | "conflict" | "full" | "method" | "mismatch",
   why: string,
 ): ObjectError {
   return new ObjectError(reason, `Cannot call ${method}() of ${title}: ${why}`);
@@ -47,6 +55,20 @@ export function tooLong(
 export function interrupted({ title, method }: CallTitle): InterruptedError {
   return new InterruptedError(
     `${method}() of ${title} was interrupted: its owner failed after a part of its changes was stored; check what is there before you call it again`,
+  );
+}
+
+/** Returns the error of a call that cannot run again in its turn. */
+export function lostResult({ title, method }: CallTitle): InterruptedError {
+  return new InterruptedError(
+    `${method}() of ${title} has changed nothing, but its result was lost, and later calls have run since; call it again`,
+  );
+}
+
+/** Returns the error of a call during which two owners have exited. */
+export function crashedOwners({ title, method }: CallTitle): TimeoutError {
+  return new TimeoutError(
+    `Call of ${method}() of ${title} was given up: two servers exited before they answered it. It may crash its servers, or has run beside work that does. It may have taken effect`,
   );
 }
 
@@ -100,18 +122,12 @@ interface WaitingCall {
   readonly isMissing: boolean;
   readonly isKeyed: boolean;
   readonly isRead: boolean;
-  /** Number of owners that were lost before they answered it. */
-  readonly losses: number;
-}
-
-/** Says that a call may be why its owners were lost; `null` if they are too few for that. */
-export function suspicionOf(
-  { title, method }: CallTitle,
-  losses: number,
-): string | null {
-  return losses < 2
-    ? null
-    : `${method}() of ${title} may crash its servers, or has run beside work that does: ${losses} were lost before they answered it`;
+  /** Number of attempts that may have had an effect. */
+  readonly doubts: number;
+  /** `null` if it has no order. */
+  readonly line: { readonly isSending: boolean } | null;
+  /** The call of its key before it, if that is open. */
+  readonly previous: { readonly method: string } | null;
 }
 
 /** Returns the error of a call without an answer in time. */
@@ -124,16 +140,14 @@ export function timedOut(
     (situation.hasTable ? whyNoAnswer(call, situation) : whyNoTable(situation));
   const cause = situation.damage ?? "";
   const advice = situation.isOwnClass ? "" : retryAdvice(call);
-  const suspicion = suspicionOf({ title, method }, call.losses);
   return new TimeoutError(
-    `Call of ${method}() of ${title} got no answer in time: ${why}${cause}${advice}${
-      suspicion ? `. ${suspicion}` : ""
-    }`,
+    `Call of ${method}() of ${title} got no answer in time: ${why}${cause}${advice}`,
   );
 }
 
-function retryAdvice({ isKeyed, isRead }: WaitingCall): string {
+function retryAdvice({ isKeyed, isRead, doubts }: WaitingCall): string {
   if (isRead) return "";
+  if (doubts === 0) return ". The call has not run, and never will";
   const how = isKeyed
     ? "retry it with the same idempotencyKey"
     : "a retry can run it twice; to retry safely, make each attempt with the same get(key, { idempotencyKey })";
@@ -163,7 +177,7 @@ function whyNoTable(
 
 /** Says why no owner of the key has answered. */
 function whyNoAnswer(
-  { node, isMissing }: WaitingCall,
+  { node, isMissing, line, previous }: WaitingCall,
   { entry, others, lack, absent, freeze, lacksServer }: Situation,
 ): string {
   if (freeze) return describeFreeze(freeze);
@@ -178,6 +192,12 @@ function whyNoAnswer(
   const owner = nodeOf(entry.owner);
   if (isMissing) {
     return `the class of node "${owner}" has no such method; start it with this version of the application, or give the two classes different names in node.use()`;
+  }
+  if (node === "" && previous) {
+    return `it has waited behind an earlier call of ${previous.method}() on this key`;
+  }
+  if (node === "" && line?.isSending) {
+    return `it has waited behind other calls of this node, as node "${owner}" or its storage answers too slowly`;
   }
   if (node === "") {
     return `node "${owner}" owns the key, but cannot execute the call; check that a majority of its replicas run, ${hint}`;

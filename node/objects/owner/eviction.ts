@@ -146,7 +146,7 @@ export class Eviction {
     }
     // Lanes have their own budget for large keys.
     const maxCost = lanes ? costOf(SMALL_KEY) : Infinity;
-    memory.trim();
+    memory.admit();
     object.residence = new Residence(
       memory,
       object.store,

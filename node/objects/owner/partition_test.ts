@@ -1,6 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { msgpackr } from "@devts/protocol/msgpackr";
 import { VirtualClock } from "@devts/routing/testing";
+import { CALL_LIMITS } from "../admission/limits.ts";
 import { newCounts } from "../api/counters.ts";
 import { Log, passFor } from "../../tests/_support.ts";
 import { ChangeQueue } from "../replication/change_queue.ts";
@@ -63,6 +64,7 @@ Deno.test("new replicas get all keys, and do not count before their host has sai
       random: () => 0,
       failed: () => {},
       piece: 1_000,
+      callLimits: CALL_LIMITS,
       maxRow: 1_000,
       numberEvent: () => null,
       readOwn: () =>

@@ -126,20 +126,6 @@ export function warnOfLostFields(
   );
 }
 
-/** Warns of two different calls with one idempotency key. */
-export function warnOfReusedKey(
-  { misused }: WarningContext,
-  title: string,
-  method: string,
-  key: string,
-): void {
-  misused(
-    `a call of ${method}() of ${title} has the idempotencyKey ${
-      quoted(key)
-    } of an earlier call, but other arguments. It gets the earlier result, and does not run; give each call a key of its own`,
-  );
-}
-
 /** Warns that a result which a step holds is deleted for lack of room. */
 export function warnOfCrowdedResults(
   { misused }: WarningContext,

@@ -46,12 +46,17 @@ const MAX_PENDING = 262_144;
 const FULL = 65_536;
 /** Interval at which timeouts are checked, in ms. */
 const SWEEP = 100;
+/** Time for which a late answer shows how far its node is behind, in ms. */
+const LAG_MEMORY = 2_000;
 /** Length of all that surrounds a body, in bytes. */
 const OVERHEAD = 2_048;
 
 interface Question {
   readonly to: string;
+  readonly askedAt: number;
   readonly until: number;
+  /** `true` if it waits for longer while its node answers others late. */
+  readonly isPatient: boolean;
   readonly resolve: (answer: Reader | null) => void;
 }
 
@@ -73,6 +78,8 @@ export class Exchange {
   readonly #handlers = new Map<number, MessageHandler>();
   readonly #outgoing = new Map<string, Outgoing>();
   readonly #pending = new Map<number, Question>();
+  /** The longest recent time that each node has taken for a patient question, and when it has answered that, in ms. */
+  readonly #lags = new Map<string, { lag: number; at: number }>();
   #lastId: number;
   #swept = 0;
   #cancelSweep: (() => void) | null = null;
@@ -116,20 +123,26 @@ export class Exchange {
     this.#scope.emit("m", this.packer.pack(writer.view())).catch(() => {});
   }
 
-  /** Asks a node. Resolves to `null` if there is no answer in time, or if the node leaves. */
+  /**
+   * Asks a node. Resolves to `null` if there is no answer in time, or if the node leaves.
+   *
+   * @param isPatient Adds the time by which the node is behind. To ask an overloaded node again would only add to its load.
+   */
   ask(
     to: string,
     kind: number,
     body: Body,
     timeout: number,
+    isPatient = false,
   ): Promise<Reader | null> {
     const isSent = !this.#isClosed && this.#maySend(to, kind) &&
       this.#pending.size < MAX_PENDING;
     if (!isSent) return Promise.resolve(null);
     const id = this.#lastId = (this.#lastId + 1) % 2 ** 48 || 1;
     const { promise, resolve } = Promise.withResolvers<Reader | null>();
-    const until = this.#scope.clock.now() + timeout;
-    this.#pending.set(id, { to, until, resolve });
+    const askedAt = this.#scope.clock.now();
+    const until = askedAt + timeout;
+    this.#pending.set(id, { to, askedAt, until, isPatient, resolve });
     this.#add(to, kind, id, body);
     if (!this.#cancelSweep) this.#sweepLater();
     return promise;
@@ -229,10 +242,23 @@ export class Exchange {
   #settle(id: number, answer: Reader | null): void {
     const question = this.#pending.get(id);
     this.#pending.delete(id);
+    if (answer && question?.isPatient) this.#noteLag(question);
     question?.resolve(answer);
   }
 
+  #noteLag({ to, askedAt }: Question): void {
+    const at = this.#swept;
+    const lag = at - askedAt;
+    if (lag > this.#lagOf(to, at)) this.#lags.set(to, { lag, at });
+  }
+
+  #lagOf(node: string, now: number): number {
+    const known = this.#lags.get(node);
+    return known && now - known.at <= LAG_MEMORY ? known.lag : 0;
+  }
+
   #lose(node: string): void {
+    this.#lags.delete(node);
     for (const [id, { to }] of this.#pending) {
       if (to === node) this.#settle(id, null);
     }
@@ -245,8 +271,9 @@ export class Exchange {
       this.#cancelSweep = null;
       const now = clock.now();
       if (!wasPaused(now - this.#swept, SWEEP)) {
-        for (const [id, { until }] of this.#pending) {
-          if (until <= now) this.#settle(id, null);
+        for (const [id, { to, until, isPatient }] of this.#pending) {
+          const lag = isPatient ? this.#lagOf(to, now) : 0;
+          if (until + lag <= now) this.#settle(id, null);
         }
       }
       if (this.#pending.size > 0) this.#sweepLater();

@@ -5,6 +5,7 @@
  * A placement advises on who should own a partition. Safety never depends on that advice: the replicas
  * fence every owner whose epoch is old.
  */
+import type { CallLimits } from "../admission/limits.ts";
 import type { Scope } from "../../behaviours/scope.ts";
 import type { Whereabouts } from "../../coordination/snapshot_service.ts";
 import type { OwnedPartition, PartitionContext } from "../owner/partition.ts";
@@ -34,6 +35,8 @@ export interface HostTimes {
   readonly handoff: number;
   /** Number of alarms in memory at which the later ones are left to the storage. */
   readonly maxAlarms: number;
+  /** Is missing for the usual limits. */
+  readonly callLimits?: CallLimits;
 }
 
 /** What every placement needs. */

@@ -29,6 +29,8 @@ interface Round {
   /** Number of hosts that got them, and of those that have answered. */
   readonly hosts: number;
   answers: number;
+  /** Are called once a majority has answered. */
+  readonly callbacks: (() => void)[];
 }
 
 /** Gathers the changes of all partitions. */
@@ -40,10 +42,12 @@ export class ChangeQueue {
   /** The same for changes that replace all data. To store them takes longer, so no others wait for it. */
   readonly #replacements = new Map<string, Batch>();
   /** The last changes that have left. */
-  #round: Round = { hosts: 0, answers: 0 };
+  #round: Round = { hosts: 0, answers: 0, callbacks: [] };
   /** `true` if the changes that wait leave at the end of this turn. */
   #isSoon = false;
   #cancelWait: (() => void) | null = null;
+  /** The callbacks of {@linkcode afterWrites} in this turn. */
+  readonly #callbacks: (() => void)[] = [];
 
   constructor(clock: Clock, replicaOf: (host: string) => Replica) {
     this.#clock = clock;
@@ -72,6 +76,16 @@ export class ChangeQueue {
     }
   }
 
+  /** Calls back in a later turn, once the changes that have left by then are answered. */
+  afterWrites(callback: () => void): void {
+    if (this.#callbacks.push(callback) > 1) return;
+    this.#clock.soon(() => {
+      const { callbacks } = this.#round;
+      for (const one of this.#callbacks.splice(0)) callbacks.push(one);
+      if (isAnswered(this.#round)) callAll(callbacks);
+    });
+  }
+
   #sendSoon(): void {
     if (this.#isSoon) return;
     this.#isSoon = true;
@@ -89,10 +103,12 @@ export class ChangeQueue {
     if (this.#batches.size === 0) return;
     const batches = this.#batches;
     this.#batches = new Map();
-    const round = this.#round = { hosts: batches.size, answers: 0 };
+    const round: Round = { hosts: batches.size, answers: 0, callbacks: [] };
+    this.#round = round;
     for (const [host, batch] of batches) {
       this.#send(host, batch).then(() => {
         round.answers++;
+        if (isAnswered(round)) callAll(round.callbacks);
         const isNext = this.#round === round && isAnswered(round);
         if (isNext && this.#batches.size > 0) this.#sendSoon();
       });
@@ -114,4 +130,8 @@ export class ChangeQueue {
 /** Returns true if a majority of the hosts has answered. */
 function isAnswered({ hosts, answers }: Round): boolean {
   return hosts === 0 || isMajority(answers, hosts);
+}
+
+function callAll(callbacks: (() => void)[]): void {
+  for (const callback of callbacks.splice(0)) callback();
 }

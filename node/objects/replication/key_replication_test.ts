@@ -2,6 +2,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { msgpackr } from "@devts/protocol/msgpackr";
 import { VirtualClock } from "@devts/routing/testing";
+import { CALL_LIMITS } from "../admission/limits.ts";
 import { newCounts } from "../api/counters.ts";
 import { Log, pass, passFor } from "../../tests/_support.ts";
 import { withRandomReads } from "../../storage/random_reads.ts";
@@ -75,6 +76,7 @@ class Hosts {
         nameOf: (key: string) => key,
         methods: new Set(["push"]),
         piece: PIECE,
+        callLimits: CALL_LIMITS,
         maxRow: PIECE,
         ticks: { now: 0 },
         counters: newCounts(),

@@ -119,10 +119,16 @@ export class RemoteReplica implements ComparableReplica {
   async write(
     changes: readonly SentChange[],
   ): Promise<readonly Answer<true>[] | null> {
-    const answer = await this.#exchange.ask(this.#node, WRITE, (to) => {
-      const all = changes.map((one) => one.encoded ??= encode(one));
-      writeChanges(to, this.#uid, all);
-    }, TIMEOUT);
+    const answer = await this.#exchange.ask(
+      this.#node,
+      WRITE,
+      (to) => {
+        const all = changes.map((one) => one.encoded ??= encode(one));
+        writeChanges(to, this.#uid, all);
+      },
+      TIMEOUT,
+      true,
+    );
     if (answer === null) return null;
     const isAll = answer.left === 1;
     const first = isAll ? this.#read(answer, yes) : null;
@@ -144,6 +150,8 @@ export class RemoteReplica implements ComparableReplica {
       question.kind,
       (to) => writeQuestion(to, this.#uid, term, question, fields),
       timeout,
+      // The answer to a seal waits for a lease, which is no lag.
+      question.kind !== SEAL.kind,
     );
     return answer && this.#read(answer, question.readResult);
   }

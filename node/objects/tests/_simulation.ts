@@ -78,7 +78,7 @@ const RULES: DefinedRules = {
 };
 
 /** State that the nodes of a run share. */
-class Run {
+export class Run {
   readonly registers = memoryRegisters();
   /** The simulated processes of the objects. */
   readonly programs = new WeakMap<object, Program>();

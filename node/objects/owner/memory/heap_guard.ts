@@ -3,11 +3,15 @@
  * the memory may as well belong to the application. So this guard evicts only if the process is about to die: a full
  * garbage collection leaves the heap almost full. If that frees nothing, it waits until the heap has grown further.
  *
+ * A small heap can fill between two collections. So while a crowded heap keeps growing, each load evicts two objects.
+ *
  * V8's limit applies to its pages of 256 KiB, and values such as arrays of 96 KB leave a part of each page unusable.
  * But garbage also takes a healthy process to that limit. So pages count only while they outgrow the growing values.
  */
-import { readOldShares } from "./heap.ts";
+import { readHeap, readOldShares } from "./heap.ts";
 
+/** Share of the heap from which loads evict while it grows. */
+const CROWDED = 0.6;
 /** Share of the heap from which V8 ends a process whose collections free little. */
 const TIGHT = 0.8;
 /** Share that the next collection must not find, if the heap keeps growing as it does. */
@@ -41,11 +45,23 @@ export class HeapGuard {
   #eviction: { readonly at: number; readonly goal: number } | null = null;
   #hasJustEvicted = false;
   #hasHelped = false;
+  /** The highest share since it was last below `CROWDED`. */
+  #highest = CROWDED;
 
   /** `evict` evicts some objects, and returns false if none is idle. The guard ends when it is collected itself. */
   constructor(evict: () => boolean) {
     this.#evict = evict;
     this.#awaitCollection();
+  }
+
+  /** Returns true if the heap is crowded, and fuller than it has been since it became so. */
+  isFilling(): boolean {
+    const { used, limit } = readHeap();
+    // The first reading costs less, but includes the young generation.
+    const [share] = used > CROWDED * limit ? readOldShares() : [0];
+    const isHigher = share > this.#highest;
+    if (isHigher || share < CROWDED) this.#highest = Math.max(CROWDED, share);
+    return isHigher;
   }
 
   /** Notes the share of the heap that has survived a full collection, and that of its pages. */

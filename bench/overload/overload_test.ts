@@ -1,0 +1,49 @@
+/** A short overload of all features, on real servers. It checks totals, and no times. */
+import { assertEquals } from "@std/assert";
+import { eventually } from "../../node/tests/_support.ts";
+import { POSTGRES_BIN } from "../../tests/harness/_postgres.ts";
+import { askAll, startServers, STORAGES, sum, WORKS } from "./cluster.ts";
+
+for (const storage of STORAGES) {
+  Deno.test({
+    name:
+      `in an overload on ${storage}, all that is acknowledged happens, and nothing that is refused`,
+    ignore: storage === "postgres" && !POSTGRES_BIN,
+    async fn() {
+      await using stack = new AsyncDisposableStack();
+      const servers = await startServers(stack, storage, { isAudited: 1 });
+      const idsOf = async (
+        verb: string,
+        name: string,
+      ): Promise<Set<string>> => {
+        const texts = (await askAll(servers, verb)).map((one) =>
+          one.text(name)
+        );
+        const isWrite = (id: string): boolean => !/^(?:searches|$)/.test(id);
+        return new Set(
+          texts.flatMap((text) => text.split(",")).filter(isWrite),
+        );
+      };
+      const work = WORKS.join();
+      const usual = await askAll(servers, "capacity", { work, time: 2_000 });
+      const rate = 10 * sum(usual, "rate") / servers.length;
+      await askAll(servers, "peak", { work, rate, refused: 500 });
+      const ends = await askAll(servers, "settled");
+      const done = await idsOf("ids", "done");
+      const refused = await idsOf("ids", "refused");
+
+      let ran = new Set<string>();
+      await eventually(async () => {
+        ran = await idsOf("ids", "ran");
+        return done.isSubsetOf(ran);
+      });
+      assertEquals([...refused.intersection(ran)], []);
+      // On a busy machine, operations time out, and these may have run.
+      const unknown = ran.difference(done);
+      assertEquals(Math.max(0, unknown.size - sum(ends, "failed")), 0);
+      const stored = await idsOf("stored", "keys");
+      const calls = [...done].filter((id) => id.startsWith("calls"));
+      assertEquals(stored.difference(unknown), new Set(calls));
+    },
+  });
+}
