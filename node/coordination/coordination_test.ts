@@ -1,4 +1,11 @@
-import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
+import {
+  assert,
+  assertEquals,
+  AssertionError,
+  assertRejects,
+  assertThrows,
+} from "@std/assert";
+import { mutantTest, type Mutation } from "../../tests/harness/_mutant.ts";
 import { isSettled, pass, passFor } from "../tests/_support.ts";
 import { pair, virtualWorld, type World } from "../tests/_world.ts";
 import { coordination } from "./coordination.ts";
@@ -381,30 +388,75 @@ test(
   },
 );
 
+/** Tries the lock of a holder that lives, sets its clock back, and fails. The other clocks are `ahead`, in ms. */
+async function tryLocks(
+  make: typeof coordination,
+  ahead: number,
+): Promise<void> {
+  await using world = virtualWorld();
+  const { clock } = world;
+  const registers = memoryRegisters();
+  let isUp = true;
+  let step = 0;
+  const mortal: Registers = {
+    ...registers,
+    change: (...change) =>
+      isUp ? registers.change(...change) : Promise.reject(new Error("down")),
+  };
+  const start = (id: string, registers: Registers, lead = () => ahead) =>
+    world.add(id, { wallClock: () => 1e12 + clock.now() + lead() }).node
+      .use("one", make({ registers }));
+  const held = await start("first", mortal, () => step).tryLock("export");
+  await pass(clock, 30_000);
+  const second = start("second", registers);
+  assertEquals(await passFor(clock, second.tryLock("export")), null);
+  // It knows the clock of the holder now, and needs no time.
+  assertEquals(await second.tryLock("export"), null);
+  step = -3_600_000;
+  await pass(clock, 30_000);
+  let late: unknown = "waits";
+  second.tryLock("export").then((lock) => late = lock, () => {});
+  await pass(clock, 10_000);
+  assertEquals(late, null);
+  assert(held?.isHeld);
+  isUp = false;
+  await pass(clock, 15_000);
+  const third = start("third", registers);
+  assert(await passFor(clock, third.tryLock("export")));
+}
+
 for (const ahead of [0, 60_000]) {
-  Deno.test(`the first tryLock of a node whose clock is ${ahead} ms ahead gets the lock of a failed holder, but of no other`, async () => {
-    await using world = virtualWorld();
-    const { clock } = world;
-    const registers = memoryRegisters();
-    let isUp = true;
-    const mortal: Registers = {
-      ...registers,
-      change: (...change) =>
-        isUp ? registers.change(...change) : Promise.reject(new Error("down")),
-    };
-    const start = (id: string, registers: Registers, lead = ahead) =>
-      world.add(id, { wallClock: () => 1e12 + clock.now() + lead }).node
-        .use("one", coordination({ registers }));
-    const held = await start("first", mortal, 0).tryLock("export");
-    await pass(clock, 30_000);
-    const second = start("second", registers);
-    assertEquals(await passFor(clock, second.tryLock("export")), null);
-    // It knows the clock of the holder now, and needs no time.
-    assertEquals(await second.tryLock("export"), null);
-    assert(held?.isHeld);
-    isUp = false;
-    await pass(clock, 15_000);
-    const third = start("third", registers);
-    assert(await passFor(clock, third.tryLock("export")));
-  });
+  Deno.test(`the first tryLock of a node whose clock is ${ahead} ms ahead gets the lock of a failed holder, but of no other`, () =>
+    tryLocks(coordination, ahead));
+}
+
+const HINT_FAULTS: Readonly<Record<string, Mutation>> = {
+  "the time of a renewal frees no lock": {
+    file: "locks.ts",
+    code: "return left === 0;",
+    fault: "return left === 0 || this.#overdue.has(key);",
+  },
+  "tryLock waits for a session that is overdue": {
+    file: "locks.ts",
+    code: "lock || !isOverdue",
+    fault: "true",
+  },
+  "a renewal ends that wait": {
+    file: "sessions.ts",
+    code: "seen.at - renewal",
+    fault: "-Infinity",
+  },
+};
+
+for (const [rule, fault] of Object.entries(HINT_FAULTS)) {
+  Deno.test(mutantTest(
+    `the scenario of tryLock finds a broken rule: ${rule}`,
+    fault,
+    ["coordination.ts"],
+    (parts) =>
+      assertRejects(
+        () => tryLocks(parts.coordination as typeof coordination, 60_000),
+        AssertionError,
+      ),
+  ));
 }

@@ -180,7 +180,7 @@ interface Seen {
   /** Time since which it has not changed. */
   readonly at: number;
   readonly value: Uint8Array;
-  /** Lowest lead of the monotonic clock of this node over the time of a renewal, in ms. */
+  /** Lead of the monotonic clock of this node over the time of a renewal, in ms. */
   readonly lead: number;
   /** `true` if this node has read an earlier version, too. */
   readonly isRenewed: boolean;
@@ -208,7 +208,7 @@ export class SessionWatch {
       const seen = this.#seen.get(key);
       const since = seen?.version === version ? seen.at : now;
       const at = Math.min(since, now - age);
-      const lead = Math.min(now - renewalOf(value), seen?.lead ?? Infinity);
+      const lead = leadOf(renewalOf(value), now, version, seen);
       const isRenewed = !!seen && (seen.isRenewed || seen.version !== version);
       const next = { version, at, value, lead, isRenewed };
       setBounded(this.#seen, key, next, MAX_WATCHED);
@@ -231,6 +231,19 @@ export class SessionWatch {
     const now = seen.isRenewed ? this.#clock.now() - seen.lead : timeOfDay;
     return now - renewalOf(seen.value) > ttlOf(seen.value);
   }
+}
+
+/** Estimates the lead of the monotonic clock over that of a holder, which may have been set back. */
+function leadOf(
+  renewal: number,
+  now: number,
+  version: number,
+  seen: Seen | undefined,
+): number {
+  if (!seen) return now - renewal;
+  if (seen.version === version) return seen.lead;
+  // The renewal was made after `seen.at`.
+  return Math.max(seen.at - renewal, Math.min(now - renewal, seen.lead));
 }
 
 function valueOf({ ttl, wallClock }: LeaseContext): Uint8Array {
