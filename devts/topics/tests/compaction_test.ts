@@ -320,6 +320,18 @@ Deno.test("a view that compaction has passed loads again, and reports what was d
   assertEquals(changes, ["ada undefined", "eve test/3"]);
 });
 
+Deno.test("the owner decides whether a consumer may skip into the compacted messages", async () => {
+  const world = await World.start(define, { options: () => COMPACT });
+  const { events } = world.owner;
+  await world.settle(world.publish(world.owner, ["ada", "bob", "eve"]));
+  await world.clock.pass(20_000);
+  const index = events.consumer("index");
+  await world.settle(index.seek("start"));
+  await world.settle(
+    assertRejects(() => index.seek(1), TopicError, "only begin at"),
+  );
+});
+
 Deno.test("a view reports changes after their whole commit, and survives a listener that throws", async () => {
   await using one = await started<Text>({ compact: true });
   const { events, log } = one;
