@@ -13,7 +13,8 @@ const USE_Y_WEBSOCKET =
 const REFUSALS = {
   name: {
     code: CloseCode.malformed,
-    reason: "the name of a document needs 1 to 1024 characters",
+    reason:
+      "the name of a document needs 1 to 1024 characters, and no prefix devts.deleted/",
     remedy:
       `pass connect() the path of the URL; if the client is Hocuspocus, ${USE_Y_WEBSOCKET}`,
   },
@@ -30,7 +31,8 @@ const REFUSALS = {
   deleted: {
     code: CloseCode.deleted,
     reason: "the document was deleted",
-    remedy: "the client has a copy from before that, and must discard it",
+    remedy:
+      "the client must discard its copy from before that. If it is a template that all clients apply, apply it with edit() first",
   },
   hocuspocus: {
     code: CloseCode.otherProtocol,
