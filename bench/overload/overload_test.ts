@@ -1,7 +1,7 @@
 /** A short overload of all features, on real servers. It checks totals, and no times. */
 import { assertEquals } from "@std/assert";
-import { eventually } from "../../node/tests/_support.ts";
 import { POSTGRES_BIN } from "../../tests/harness/_postgres.ts";
+import { pause } from "../harness/serve.ts";
 import { askAll, startServers, STORAGES, sum, WORKS } from "./cluster.ts";
 
 for (const storage of STORAGES) {
@@ -32,11 +32,11 @@ for (const storage of STORAGES) {
       const done = await idsOf("ids", "done");
       const refused = await idsOf("ids", "refused");
 
-      let ran = new Set<string>();
-      await eventually(async () => {
+      let ran = await idsOf("ids", "ran");
+      while (!done.isSubsetOf(ran)) {
+        await pause(500);
         ran = await idsOf("ids", "ran");
-        return done.isSubsetOf(ran);
-      });
+      }
       assertEquals([...refused.intersection(ran)], []);
       // On a busy machine, operations time out, and these may have run.
       const unknown = ran.difference(done);

@@ -3,7 +3,7 @@ import { createNode } from "@devts/devts";
 import { define, DefinedObject, mount } from "@devts/devts/define";
 import { postgres } from "@devts/devts/storage/postgres";
 import { sqlite } from "@devts/devts/storage/sqlite";
-import { propertiesOf } from "../../node/common/properties.ts";
+import { propertiesOf } from "@devts/node/internal";
 import { pause, quiet, serve } from "../harness/serve.ts";
 
 /** Number of callers that wait for their answers, when the capacity is measured. */

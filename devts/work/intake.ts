@@ -105,6 +105,7 @@ export class Intake<T extends Entry> {
     this.#shed(now);
     const count = this.#waiting.findIndex(({ entry }) => !fits(entry));
     this.#sent = this.#waiting.splice(0, count < 0 ? Infinity : count);
+    if (this.#sent.length === 0) this.#stopIfEmpty();
     return this.#sent.map(({ entry }) => entry);
   }
 

@@ -9,7 +9,6 @@
 import { Buffer } from "node:buffer";
 import { execFileSync } from "node:child_process";
 import fs from "node:fs";
-import { attempt } from "../../node/storage/sqlite/locks.ts";
 import { thisMachine } from "../../tools/runner/skips.ts";
 
 const PAGE = 4_096;
@@ -117,7 +116,7 @@ export class PowerDisk {
   writeBack(): void {
     for (const name of fs.readdirSync(this.folder)) {
       const bytes = name.endsWith("-shm") &&
-        attempt(() => fs.readFileSync(`${this.folder}/${name}`));
+        readIfThere(`${this.folder}/${name}`);
       if (bytes) {
         this.#indexes.getOrInsert(name, []).push({ at: this.now, bytes });
       }
@@ -191,5 +190,14 @@ export class PowerDisk {
         file ? [[name, file.after(survives)]] : []
       ),
     );
+  }
+}
+
+/** Returns `null` for a file that SQLite has just deleted. */
+function readIfThere(path: string): Buffer | null {
+  try {
+    return fs.readFileSync(path);
+  } catch {
+    return null;
   }
 }

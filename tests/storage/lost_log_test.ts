@@ -8,7 +8,7 @@ import { memory } from "@devts/devts/transport/memory";
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { internalObjects } from "../../node/objects/tests/_internals.ts";
 import { Book, KEYS, VOTERS } from "../../node/objects/tests/_servers.ts";
-import type { Objects } from "../../node/objects/api/types.ts";
+import type { Objects } from "@devts/node/objects";
 import { keysIn, tempFolder } from "../../node/storage/_files.ts";
 import { eventually, Log } from "../../node/tests/_support.ts";
 import { ROOT } from "../../tools/members.ts";

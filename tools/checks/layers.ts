@@ -327,7 +327,9 @@ function brokenByOthers(
   if (name === "node:sqlite") {
     // Databases run in a worker thread, which only Deno, Node.js and Bun have.
     const isFree = isTest || TOOLING.has(folder) || folder === "examples";
-    if (SQLITE.test(path) || isFree) return [];
+    // The lock of a PGlite is an empty database, which loads only for one with a folder.
+    const isLock = path === "devts/postgres/folder_lock.ts";
+    if (SQLITE.test(path) || isLock || isFree) return [];
     return [
       `"${name}" only in the worker of sqlite(), examples/, tests, tools/ and bench/`,
     ];

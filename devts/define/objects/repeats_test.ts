@@ -59,8 +59,11 @@ testDefined("a timeout says how to retry safely", async ({ start }) => {
     async wait(): Promise<void> {
       await promise;
     }
+    ping(): void {}
   }
   const { app } = await start({ slow: define.objects("slow", Slow) });
+  // An owner that is still starting would not get the calls in time.
+  await app.slow.get("a").ping();
   const fails = (options: object, advice: string) =>
     assertRejects(
       () => app.slow.get("a", { ...options, timeout: 1 }).wait(),

@@ -1,10 +1,10 @@
 /**
  * The accepted work of a node for one destination, such as an owner or a queue. It decides whether more is accepted.
  *
- * A burst should succeed, however long it waits within its timeout. But under a lasting overload, a long backlog only
- * adds latency, which outlasts the peak. So the **patience** is the whole timeout at first, and falls while more work
- * arrives than ends. Work is refused if its expected wait exceeds the patience. Work that was accepted before is
- * **shed** in its turn if it has waited for twice the patience.
+ * A script should succeed if its work can be done within its timeouts, so the **patience** is the whole timeout. But under a
+ * lasting overload, a long backlog only adds latency, which outlasts the peak. So once a backlog has grown to its bounds,
+ * the patience is low for as long as more work arrives than ends. Work is refused if its expected wait exceeds the
+ * patience. Work that was accepted before is **shed** in its turn if it has waited for twice the patience.
  *
  * Rates are measured only while work waits, and only from work that ends. So an outage does not count as an overload,
  * and calls wait for a failover.
@@ -29,6 +29,8 @@ const MAX_GROWTH = 2;
 /** Growth at which the patience is lowest, in ms of work, and that patience as a part of the timeout. */
 const LASTING = 6_000;
 const MIN_PATIENCE = 1 / 30;
+/** Expected wait below which no timeout shows an overload, in ms. */
+const LONG_WAIT = 20_000;
 /** Time without waiting work after which the measurements are outdated, in ms. */
 const CALM = 1_000;
 /** Time that the work under way should take, in ms. */
@@ -73,6 +75,8 @@ export class Backlog {
   #rate = 0;
   /** Work by which the backlog has grown steadily, in ms. It falls with the time in which that does not grow. */
   #growth = 0;
+  /** `true` from when the backlog has reached a bound of time or memory, until that growth is over. */
+  #isOverloaded = false;
 
   constructor(gate: Gate, clock: Pick<Clock, "now">, bounds: WindowBounds) {
     this.#gate = gate;
@@ -95,7 +99,9 @@ export class Backlog {
   ): string | null {
     const mustWait = this.size >= this.window;
     if (mustWait) this.#measure();
-    const why = this.#gate.hasRoom(bytes, mustWait)
+    const hasRoom = this.#gate.hasRoom(bytes, mustWait);
+    if (mustWait && this.#gate.isCrowded) this.#isOverloaded = true;
+    const why = hasRoom
       ? mustWait ? this.#whyLate(timeout, ahead) : null
       : NO_MEMORY;
     if (why !== null) this.#offered += amount;
@@ -114,6 +120,8 @@ export class Backlog {
     if (isDone) this.#done += amount;
     if (hasWaiting) this.#measure();
     if (this.size < this.window) this.#isBusy = false;
+    // The next work may be of another kind. Amounts can be fractions.
+    if (this.size < 1e-6) this.#samples = this.#rate = 0;
   }
 
   /** Returns true if work that has waited for a time, and has not begun, is refused now. Both times are in ms. */
@@ -123,16 +131,16 @@ export class Backlog {
 
   /** A part of the timeout. */
   get #patience(): number {
+    if (!this.#isOverloaded) return 1;
     return Math.max(MIN_PATIENCE, 1 - this.#growth / LASTING);
   }
 
   #whyLate(timeout: number, ahead: number): string | null {
     if (this.#samples < SAMPLES) return null;
     const wait = (ahead - this.window) / this.#rate;
-    if (wait > timeout) return TOO_LATE;
-    return wait <= this.#patience * timeout || isContinuation()
-      ? null
-      : OVERLOADED;
+    if (wait > Math.max(timeout, LONG_WAIT)) this.#isOverloaded = true;
+    if (wait <= this.#patience * timeout || isContinuation()) return null;
+    return wait > timeout ? TOO_LATE : OVERLOADED;
   }
 
   /** Notes that work waits, and ends a sample once it is long enough. */
@@ -148,6 +156,7 @@ export class Backlog {
       if (time < MIN_SAMPLE || isStalled) return;
       this.#sample(time);
     }
+    if (this.#growth === 0) this.#isOverloaded = false;
     this.#since = now;
     this.#offered = this.#done = 0;
   }

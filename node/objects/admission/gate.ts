@@ -1,6 +1,6 @@
 /** Bounds the memory of the work that a node has accepted and not finished. All features of the node share it. */
 import { perNode } from "../../behaviours/scope_internals.ts";
-import { readHeap, readOldShares } from "../owner/memory/heap.ts";
+import { readHeap, readOldShares } from "../../common/heap.ts";
 
 const MIB = 1_048_576;
 /** Maximum number of items, and their maximum size in bytes, however large the heap is. */
@@ -10,8 +10,10 @@ const MAX_BYTES = 1_024 * MIB;
 const OVERHEAD = 700;
 /** Share of the bounds that is left for work which need not wait, so that one stalled feature stops no other. */
 const RESERVE = 0.125;
-/** Number of items from which the heap is read, and of the items between two readings. */
-const MANY = 1_024;
+/** Share of the bytes from which the work takes a real part of the heap. */
+const CROWDED = 0.125;
+/** Number of items between two readings of the heap. */
+const MANY = 256;
 /** Share of the heap from which no more work waits. The memory that the application holds for each item is unknown. */
 const TIGHT = 0.7;
 
@@ -32,9 +34,13 @@ export class Gate {
     this.#maxBytes = maxBytes;
   }
 
+  get isCrowded(): boolean {
+    return this.#bytes > CROWDED * this.#maxBytes;
+  }
+
   /** Returns true if an item with data of some bytes fits. A single one always does. */
   hasRoom(bytes: number, mustWait: boolean): boolean {
-    if (mustWait && this.#count >= MANY && this.#readsTight()) return false;
+    if (mustWait && this.isCrowded && this.#readsTight()) return false;
     const share = mustWait ? 1 - RESERVE : 1;
     return this.#count === 0 ||
       this.#count < share * MAX_COUNT &&

@@ -12,6 +12,7 @@ const PROBE = 100;
 export class PacedBacklog extends Backlog {
   readonly #gate: Gate;
   readonly #turns = new Fifo<() => void>();
+  readonly #urgentTurns = new Fifo<() => void>();
   #slots = 0;
   #isWaking = false;
   /** The latest start of work that was answered, and the time of the last probe, in ms. */
@@ -25,12 +26,12 @@ export class PacedBacklog extends Backlog {
 
   /** `true` if new work may take a slot at once. */
   get isOpen(): boolean {
-    return this.#slots < this.window && this.#turns.size === 0;
+    return this.#slots < this.window && this.turns === 0;
   }
 
   /** `true` if nothing waits, or is under way. */
   get isEmpty(): boolean {
-    return this.size + this.#slots + this.#turns.size === 0;
+    return this.size + this.#slots + this.turns === 0;
   }
 
   /** `true` if half of the slots are taken. */
@@ -40,7 +41,7 @@ export class PacedBacklog extends Backlog {
 
   /** Number of turns that wait. */
   get turns(): number {
-    return this.#turns.size;
+    return this.#turns.size + this.#urgentTurns.size;
   }
 
   takeSlot(): void {
@@ -49,7 +50,7 @@ export class PacedBacklog extends Backlog {
 
   freeSlot(): void {
     this.#slots--;
-    if (this.#isWaking || this.#turns.size === 0) return;
+    if (this.#isWaking || this.turns === 0) return;
     // All answers of a message come first, so the next calls leave together.
     this.#isWaking = true;
     queueMicrotask(this.#wake);
@@ -71,9 +72,13 @@ export class PacedBacklog extends Backlog {
     return isProbe;
   }
 
-  /** Calls back once a slot is free, after all that waited before. Call it only while the backlog is not open. */
-  wait(turn: () => void): void {
-    this.#turns.push(turn);
+  /**
+   * Calls back once a slot is free, after all that waited before. Call it only while the backlog is not open.
+   *
+   * @param isUrgent Lets it pass those that are not.
+   */
+  wait(turn: () => void, isUrgent = false): void {
+    (isUrgent ? this.#urgentTurns : this.#turns).push(turn);
   }
 
   /**
@@ -105,8 +110,8 @@ export class PacedBacklog extends Backlog {
 
   readonly #wake = (): void => {
     try {
-      while (this.#slots < this.window && this.#turns.size > 0) {
-        this.#turns.shift()?.();
+      while (this.#slots < this.window && this.turns > 0) {
+        (this.#urgentTurns.shift() ?? this.#turns.shift())?.();
       }
     } finally {
       this.#isWaking = false;

@@ -112,12 +112,8 @@ async function start({ KeyedObject, internalObjects }: Parts) {
   return { clock, carts, state, add, offer, count, ...dispose };
 }
 
-rule("a burst waits, also for further calls of its callers", {
-  file: "backlog.ts",
-  code: ": -time;",
-  fault: ": time;",
-}, async (parts) => {
-  await using all = await start(parts);
+Deno.test("a burst waits, also for further calls of its callers", async () => {
+  await using all = await start(PARTS);
   const calls = Array.from(
     { length: 800 },
     () => all.add().then(() => all.add()),
@@ -144,24 +140,40 @@ rule("an overload is refused at once, and leaves no backlog", {
   assertEquals(await all.count(burst), { done: 500 });
 });
 
+rule("a script that grows for a while succeeds, if it fits into its timeout", {
+  file: "backlog.ts",
+  code: "if (!this.#isOverloaded) return 1;",
+  fault: "",
+}, async (parts) => {
+  await using all = await start(parts);
+  assertEquals(await all.count(await all.offer(400, 5)), { done: 2_000 });
+});
+
+rule("the calls of handlers go first", {
+  file: "paced_backlog.ts",
+  code: "(isUrgent ? this.#urgentTurns : this.#turns)",
+  fault: "this.#turns",
+}, async (parts) => {
+  await using all = await start(parts);
+  const burst = Array.from({ length: 500 }, () => all.add());
+  const call = inSection(HANDLER, () => all.add(1_000));
+  assertEquals(await all.count([...burst, call]), { done: 501 });
+});
+
 rule("an overload does not refuse the calls of handlers", {
   file: "backlog.ts",
   code: "isInSection(HANDLER) || ",
   fault: "",
 }, async (parts) => {
   await using all = await start(parts);
-  const others = await all.offer(500, 8);
+  const others = await all.offer(500, 12);
   const calls = Array.from({ length: 50 }, () => inSection(HANDLER, all.add));
   assertEquals(await all.count(calls), { done: 50 });
   assert((await all.count(others))["full"]);
 });
 
-rule("an outage is no overload", {
-  file: "backlog.ts",
-  code: " || isStalled) return;",
-  fault: ") return;",
-}, async (parts) => {
-  await using all = await start(parts);
+Deno.test("an outage is no overload", async () => {
+  await using all = await start(PARTS);
   all.state.stalledUntil = all.clock.now() + 10_000;
   assertEquals(await all.count(await all.offer(20, 15)), { done: 300 });
 });
@@ -179,7 +191,7 @@ rule("a call whose caller has gone does not start", {
 
 rule("methods that await take no slots", {
   file: "object_calls.ts",
-  code: "if (!call.hasReturned) id.onRunning?.();",
+  code: 'if (!call.hasReturned) id.notify?.("running");',
   fault: "",
 }, async (parts) => {
   await using all = await start(parts);

@@ -336,9 +336,7 @@ export class CallChannel {
     reply: Promise<Reply>,
   ): void {
     const { caller } = id;
-    if (id.wantsNotice) {
-      id.onRunning = () => this.#reply(to, caller, ticket, "running");
-    }
+    id.notify = (notice) => this.#reply(to, caller, ticket, notice);
     if (bytes > 0) {
       this.#gate.hold(bytes);
       const free = (): void => this.#gate.free(bytes);

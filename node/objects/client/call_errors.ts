@@ -65,6 +65,13 @@ export function lostResult({ title, method }: CallTitle): InterruptedError {
   );
 }
 
+/** Returns the error of a call for whose retry the object has no room. */
+export function fullAfterDoubt({ title, method }: CallTitle): TimeoutError {
+  return new TimeoutError(
+    `Call of ${method}() of ${title} was given up: its first attempt got no answer, and too many calls of this key run for another one. It may have taken effect`,
+  );
+}
+
 /** Returns the error of a call during which two owners have exited. */
 export function crashedOwners({ title, method }: CallTitle): TimeoutError {
   return new TimeoutError(

@@ -4,7 +4,7 @@ import { withoutIt } from "../../behaviours/rollout.ts";
 import type { TimeoutError } from "../api/errors.ts";
 import { nodeOf } from "../placement/table.ts";
 import { type CallTitle, damageNote, timedOut } from "./call_errors.ts";
-import type { CallsContext } from "./calls.ts";
+import type { CallsContext } from "./calls_context.ts";
 import type { OpenCall } from "./open_call.ts";
 import { type Lack, Outages } from "./outages.ts";
 import { SUSPECT_AFTER } from "./owner_monitor.ts";

@@ -3,6 +3,7 @@
  * paused database. So a call is only given up once two of its owners have **exited**: they have restarted, or stay silent
  * for longer than most network partitions last.
  */
+import { epochOf } from "@devts/routing";
 import { pause } from "@devts/routing/clock";
 import type { Scope } from "../../behaviours/scope.ts";
 import type { Member } from "../../types.ts";
@@ -11,16 +12,16 @@ import { MISSED } from "../wire/object_messages.ts";
 
 /** Number of owners that may exit during a call. */
 export const MAX_EXITS = 2;
-/** Time of silence after which an owner counts as exited, and the interval at which it is asked, in ms. */
+/** Shortest time of silence after which an owner counts as exited, and the interval at which it is asked, in ms. */
 const SILENCE = 10_000;
 const INTERVAL = 250;
 
-/** The runs of nodes that were lost or replaced before they answered a call, by their ids and incarnations. */
+/** The runs of nodes that were lost or replaced before they answered a call, by their ids and start times. */
 export type LostOwners = Map<string, Member>;
 
 /** Adds an owner, unless it is there. */
 export function addLost(lost: LostOwners, owner: Member): void {
-  lost.set(`${owner.id} ${owner.incarnation}`, owner);
+  lost.set(`${owner.id} ${epochOf(owner.incarnation)}`, owner);
 }
 
 /** Finds out which lost owners have exited. */
@@ -38,13 +39,18 @@ export class ExitCheck {
     this.#exchange = exchange;
   }
 
-  /** Resolves to false as soon as one of the owners answers, and removes that one. */
-  async haveExited(lost: LostOwners): Promise<boolean> {
+  /** Resolves to false as soon as one of the owners answers, and removes that one. `timeout` is that of the call, in ms. */
+  async haveExited(lost: LostOwners, timeout: number): Promise<boolean> {
+    const silence = Math.max(SILENCE, Math.round(timeout / 3));
     const answered = Promise.withResolvers<void>();
     const all = Promise.all(Array.from(lost, async ([name, owner]) => {
+      const question = `${name} ${silence}`;
       const runs = this.#questions.getOrInsertComputed(
-        name,
-        () => this.#runs(owner).finally(() => this.#questions.delete(name)),
+        question,
+        () =>
+          this.#runs(owner, silence).finally(() =>
+            this.#questions.delete(question)
+          ),
       );
       if (!await runs) return;
       lost.delete(name);
@@ -54,11 +60,12 @@ export class ExitCheck {
     return lost.size >= MAX_EXITS;
   }
 
-  async #runs({ id, incarnation }: Member): Promise<boolean> {
+  async #runs({ id, incarnation }: Member, silence: number): Promise<boolean> {
     const { clock, members, signal } = this.#scope;
     const isReplaced = (): boolean =>
-      (members.get(id)?.incarnation ?? incarnation) !== incarnation;
-    const end = clock.now() + SILENCE;
+      epochOf(members.get(id)?.incarnation ?? incarnation) !==
+      epochOf(incarnation);
+    const end = clock.now() + silence;
     while (clock.now() < end && !isReplaced() && !signal.aborted) {
       const answer = await this.#exchange.ask(
         id,

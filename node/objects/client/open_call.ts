@@ -16,8 +16,8 @@ export interface OpenCall extends Settling<unknown>, LinedCall<OpenCall> {
   /** The backlog that counts it, and the one in which it has a slot. */
   backlog: PacedBacklog | null;
   slot: PacedBacklog | null;
-  /** `true` if it may still be refused when its turn comes. */
-  readonly mayBeShed: boolean;
+  /** `true` if a handler or a method makes it. It goes first, and is not shed. */
+  readonly isContinuation: boolean;
   readonly method: string;
   /** `true` if the first argument is an idempotency key. */
   readonly isKeyed: boolean;
@@ -45,6 +45,10 @@ export interface OpenCall extends Settling<unknown>, LinedCall<OpenCall> {
   node: string;
   /** `true` if the class of the last owner has no such method. */
   isMissing: boolean;
+  /** `true` if the last owner has told it to wait. */
+  isDeferred: boolean;
+  /** `true` once its method is known to have returned a promise. */
+  hasAwaited: boolean;
   /** The epoch that it was sent to, and when. */
   epoch: number;
   sentAt: number;

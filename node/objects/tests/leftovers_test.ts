@@ -134,8 +134,8 @@ for (const fate of ["evicted", "read all the time", "left by another owner"]) {
     for (let seconds = 30; seconds <= 17 * 60; seconds += 30) {
       await pass(clock, 30_000);
       if (seconds === 9 * 60) {
-        assertEquals(await passFor(clock, keyed("keyed").rename("")), "Ada");
-        assertEquals(await passFor(clock, keyed("erased").erase("")), "Ada");
+        assertEquals(await passFor(clock, keyed("keyed").rename("Ada")), "Ada");
+        assertEquals(await passFor(clock, keyed("erased").erase("Ada")), "Ada");
       }
       if (fate !== "read all the time") continue;
       for (const key of ["plain", "keyed"]) {

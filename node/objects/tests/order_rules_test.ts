@@ -49,6 +49,9 @@ async function start({ KeyedObject, objects }: Parts) {
     async nap(): Promise<void> {
       await new Promise<void>((resolve) => clock.after(300, resolve));
     }
+    guarded(): Promise<void> {
+      return this.exclusive(() => gate.promise);
+    }
     open(): void {
       gate.resolve();
     }
@@ -62,14 +65,15 @@ async function start({ KeyedObject, objects }: Parts) {
       return await lists.get(this.key).numbers();
     }
   }
-  const lists: Objects<List> = world.add("a").node.use(
+  const { node } = world.add("a");
+  const lists: Objects<List> = node.use(
     "lists",
     objects(List, { storage: memoryStorage(), registers: memoryRegisters() }),
   );
   const list = lists.get("key");
   await clock.settle(list.append(0));
   const dispose = { [Symbol.asyncDispose]: () => world[Symbol.asyncDispose]() };
-  return { clock, gate, lists, list, ...dispose };
+  return { clock, gate, node, lists, list, ...dispose };
 }
 
 rule("the calls of a hot key wait at their caller, in order", {
@@ -136,6 +140,52 @@ rule("the callers of an object that is full wait while its methods end", {
   const calls = Array.from({ length: 3_000 }, () => all.list.nap());
   const ended = await all.clock.settle(Promise.allSettled(calls));
   assertEquals(ended.filter(({ status }) => status === "rejected").length, 0);
+});
+
+rule("a drain waits for the calls that an object has deferred", {
+  file: "calls.ts",
+  code: 'call.isDeferred = why === "wait";',
+  fault: "",
+}, async (parts) => {
+  await using all = await start(parts);
+  const calls = Promise.all(
+    Array.from({ length: 2_500 }, () => all.list.nap()),
+  );
+  await all.clock.settle(Promise.all([calls, all.node.drain()]));
+});
+
+rule("a method that has returned a promise may begin again after later calls", {
+  file: "turns.ts",
+  code: 'this.#awaiting?.notify?.("awaits");',
+  fault: "",
+}, async (parts) => {
+  await using all = await start(parts);
+  const { prototype } = parts.OwnedPartition;
+  const { call } = prototype;
+  const moved = Promise.withResolvers<"moved">();
+  // The first attempt ends as in a failover, and the retry meets an owner that has not seen it.
+  prototype.call = function (key, id, method, ...rest) {
+    if (id.isAlone) {
+      call.call(this, key, id, method, ...rest);
+      return moved.promise;
+    }
+    return call.call(
+      this,
+      method === "guarded" ? "new" : key,
+      id,
+      method,
+      ...rest,
+    );
+  };
+  try {
+    const first = all.list.guarded();
+    await all.clock.settle(all.list.numbers());
+    moved.resolve("moved");
+    all.gate.resolve();
+    await all.clock.settle(first);
+  } finally {
+    prototype.call = call;
+  }
 });
 
 /** Fills an object with methods that call it, and resolves to the reasons of their errors. */

@@ -35,7 +35,7 @@ const FAULTS: Readonly<Record<string, Mutation & { seed: number }>> = {
     seed: 3,
     file: "calls.ts",
     code:
-      'case "full":\n        // The error promises that no attempt has had an effect.\n        if (call.doubts > 0) return null;',
+      'case "full":\n        // The error promises that no attempt has had an effect.\n        if (call.doubts > 0) return fullAfterDoubt(this.#titleOf(call));',
     fault: 'case "full":\n      case "wait":\n        why = "full";',
   },
   "a timeout that denies the effect of a call that was sent": {

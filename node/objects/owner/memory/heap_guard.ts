@@ -8,7 +8,7 @@
  * V8's limit applies to its pages of 256 KiB, and values such as arrays of 96 KB leave a part of each page unusable.
  * But garbage also takes a healthy process to that limit. So pages count only while they outgrow the growing values.
  */
-import { readHeap, readOldShares } from "./heap.ts";
+import { readHeap, readOldShares } from "../../../common/heap.ts";
 
 /** Share of the heap from which loads evict while it grows. */
 const CROWDED = 0.6;

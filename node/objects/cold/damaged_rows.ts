@@ -6,8 +6,8 @@
 import { DAMAGED_KEYS, isDamage } from "../../storage/damage.ts";
 import type { StoredRow } from "../../storage/types.ts";
 import type { Traits } from "../built_in/traits.ts";
-import { isDerived, MARKER } from "../cold/rules.ts";
-import { DATA, type Head } from "../wire/replica.ts";
+import { isDerived, MARKER } from "./rules.ts";
+import { DATA, type Head, type Row, type Selection } from "../wire/replica.ts";
 
 /** What {@linkcode DamagedRows} needs. */
 export interface DamagedRowsContext {
@@ -42,9 +42,11 @@ export class DamagedRows {
     this.#context.endEpoch(partition);
   }
 
-  /** Returns true if a key must seem to have no marker, which makes its load a whole one. */
-  needsWholeLoad(prefix: string): boolean {
-    return this.#toLoad.has(prefix);
+  /** Returns the row that answers a selection if a key must seem to have no marker, which makes its load a whole one. */
+  hiddenMarker(prefix: string, selection: Selection): Row | null {
+    const name = DATA + MARKER;
+    const isAsked = "names" in selection && selection.names[0] === name;
+    return isAsked && this.#toLoad.has(prefix) ? [name, null] : null;
   }
 
   /** Notes that a whole load has begun. */

@@ -2,8 +2,8 @@
  * Keeps one object from filling the heap. No eviction would help, as each call loads all its rows, and so would crash
  * each server in turn. So its growth is refused early, and the load of one that a larger heap has let grow.
  */
-import { OutageError } from "../../replication/quorum.ts";
-import { readHeap } from "./heap.ts";
+import { OutageError } from "./quorum.ts";
+import { readHeap } from "../../common/heap.ts";
 
 const MIB = 1_048_576;
 /** Memory of a row without its value while it is loaded, in bytes. */
