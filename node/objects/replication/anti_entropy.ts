@@ -184,6 +184,8 @@ export class AntiEntropy {
   /** Resolves to true if all replicas have all writes up to a number, and have recorded that. */
   async #compareUpTo(writes: number): Promise<boolean> {
     const { quorum, missing } = this.#context;
+    // A first write that is under way is on no list yet. After a restore, a replica without it would count it as deleted.
+    let hasAll = await this.#repairObjects(quorum.members);
     const compared = await quorum.gather(
       (replica, term) => comparable(replica).compared(term),
       LIST_TIMEOUT,
@@ -194,7 +196,6 @@ export class AntiEntropy {
       const isEmpty = compareVersions(version, NO_VERSION) === 0;
       if (isEmpty && !isNew) await this.#fill(host);
     }
-    let hasAll = true;
     for (let after = "";;) {
       const pages = await quorum.gather(
         (replica, term) => comparable(replica).list(term, "", after, isNew),

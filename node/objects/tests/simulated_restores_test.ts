@@ -1,5 +1,5 @@
 /** Backups, restores and new disks in random order. The test runs a few seeds; `SEEDS=200` runs many. */
-import { assert, assertEquals, assertRejects } from "@std/assert";
+import { assert, assertEquals, assertRejects, fail } from "@std/assert";
 import { testSeeds } from "../../../tests/harness/seeds.ts";
 import { mutantTest } from "../../../tests/harness/_mutant.ts";
 import { Disk } from "../../sim/disk.ts";
@@ -229,4 +229,37 @@ Deno.test("a restore ends with a warning if the newest copy cannot be read", asy
     lines.some((line) => line.includes("cannot compare")),
     lines.join("\n"),
   );
+});
+
+Deno.test("a restore keeps an object whose first write was under way during a comparison", async () => {
+  const servers = new Servers();
+  class LongBook extends Book {
+    override write(line: number): number {
+      for (let n = 0; n < line; n++) this.store.append("", "x".repeat(40_000));
+      return super.write(line);
+    }
+  }
+  servers.create = (options) =>
+    internalObjects(LongBook, options, { partitions: 1 });
+  await servers.start(...VOTERS);
+  const { clock } = servers.network;
+  const write = (key: string, line: number): Promise<number> =>
+    servers.get("a").books.get(key).write(line);
+  const copy = (id: string): Disk => servers.disks.get(id)?.copy() ?? fail();
+  // The replicas are compared at the full hour after a write.
+  await servers.settle(write("short", 0));
+  await servers.pass(3_599_900 - clock.now());
+  let isWritten = false;
+  void write("long", 150).then(() => isWritten = true);
+  await servers.settle(write("short", 0));
+  const early: Disk[] = [];
+  for (; !isWritten; await servers.pass(50)) early.push(copy("c"));
+  await servers.pass(1_000);
+  const copies = [copy("a"), copy("b"), early.at(-2) ?? fail()];
+  servers.crash(...VOTERS);
+  VOTERS.forEach((id, at) => servers.disks.set(id, copies[at] ?? fail()));
+  servers.options = { voters: VOTERS, acceptLoss: true };
+  await servers.start(...VOTERS);
+  const long = servers.get("a").books.get("long");
+  assertEquals(await servers.settle(long.lines()), [150]);
 });
