@@ -7,6 +7,8 @@ import type { Sink } from "./sink.ts";
 /** A single file under any name. */
 export class MemoryFile implements Files {
   bytes: Uint8Array;
+  /** Without it, a backup cannot start again, as with a pipe. */
+  canClear = false;
 
   constructor(bytes: Uint8Array = new Uint8Array(0)) {
     this.bytes = bytes;
@@ -29,6 +31,7 @@ export class MemoryFile implements Files {
         return all.reduce((sum, { length }) => sum + length, 0);
       },
       append: (parts) => Promise.resolve(void all.push(...parts)),
+      ...this.canClear && { clear: () => Promise.resolve(void all.splice(0)) },
       commit: () =>
         Promise.resolve(void (this.bytes = new Uint8Array(Buffer.concat(all)))),
       [Symbol.asyncDispose]: () => Promise.resolve(),

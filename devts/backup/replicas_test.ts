@@ -117,3 +117,42 @@ Deno.test("a backup has the writes that its first server lacks, and needs a majo
   if (other) other.snapshot = () => Promise.reject(new Error("no disk"));
   await assertRejects(() => site.backup(file), Error, "lacks a majority");
 });
+
+Deno.test("a backup tries again if two replicas were late, although the voters were not", async () => {
+  const site = new Site(VOTERS);
+  await site.start(...VOTERS, "d", "e");
+  await site.pass(20_000);
+  await site.write(KEYS, 1);
+  for (const id of ["d", "e"]) {
+    const source = await site.sourceOf(id);
+    if (!source) throw new Error("no snapshots");
+    const take = source.snapshot;
+    source.snapshot = () => {
+      source.snapshot = take;
+      return new Promise(() => {});
+    };
+  }
+  const file = new MemoryFile();
+  await site.backup(file);
+  assertEquals(await (await Site.from(file)).read(KEYS), KEYS.map(() => [1]));
+});
+
+for (const fault of ["crashes", "hangs"]) {
+  testSeeds(`a backup survives a server that ${fault}`, 4, async (seed) => {
+    const site = new Site(VOTERS, { seed });
+    await site.start(...VOTERS);
+    await site.write(KEYS, 1);
+    const file = new MemoryFile();
+    file.canClear = true;
+    const id = VOTERS[seed % 3] ?? "";
+    const strike = (): void =>
+      fault === "hangs"
+        ? site.network.machines.find((one) => one.id === id)?.pause()
+        : site.crash(id);
+    // At the start of the command, or while it reads.
+    if (seed % 2 === 0) await site.operate(() => Promise.resolve());
+    if (seed % 2 === 0) site.network.clock.after(999, strike);
+    await site.backup(file, { onProgress: strike });
+    assertEquals(await (await Site.from(file)).read(KEYS), KEYS.map(() => [1]));
+  });
+}
