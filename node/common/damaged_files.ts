@@ -12,8 +12,8 @@ export interface FileUser {
   readonly damagedFiles: Map<string, string>;
   /** Resolves once a file may get a version that earlier releases refuse. Rejects if the node closes first. */
   beforeUpgrade(): Promise<void>;
-  /** Resolves to true once other servers are known to have all data of some tables. Only a node with voters has it. */
-  canRefill?: (tables: ReadonlySet<string>) => Promise<boolean>;
+  /** Resolves to true once other servers are known to have the data of the open and the stored tables. Only a node with voters has it. */
+  canRefill?: (open: ReadonlySet<string>, stored: string[]) => Promise<boolean>;
 }
 
 /** The node of the logger of each feature. */

@@ -93,7 +93,7 @@ class CopyCheck {
     const internals = internalsOf(scope);
     const { node } = internals;
     this.#scope = scope;
-    node.canRefill = (tables) => this.#canRefill(tables);
+    node.canRefill = (open, stored) => this.#canRefill(open, stored);
     this.#opening = this.#open(storage).catch(() => {});
     internals.neverAwait("report");
     scope.on(
@@ -153,14 +153,22 @@ class CopyCheck {
     this.#own = { origin, revision, process, opened: revision };
   }
 
-  async #canRefill(tables: ReadonlySet<string>): Promise<boolean> {
+  async #canRefill(
+    open: ReadonlySet<string>,
+    stored: string[],
+  ): Promise<boolean> {
     const scope = this.#scope;
     const { clock, signal, logger } = scope;
     const { voters = [] } = internalsOf(scope).node;
     const others = voters.filter((id) => id !== scope.id);
+    // The former processes, and the results that wait for a queue, only help after a restart.
+    const mayGo = (name: string): boolean =>
+      name === "devts.processes" ||
+      this.replicated.has(name.replace(/\/results$/, "/jobs")) ||
+      this.replicated.has(name);
     const isReplicated = (): boolean =>
       voters.length > 2 && voters.includes(scope.id) &&
-      tables.isSubsetOf(this.replicated);
+      open.values().every(mayGo);
     const isSound = (id: string): Promise<boolean> =>
       scope.request(id, "sound", undefined, { timeout: TIMEOUT })
         .then((answer) => answer === true, () => false);
@@ -170,7 +178,8 @@ class CopyCheck {
     const end = clock.now() + REFILL_WAIT;
     while (isReplicated() && clock.now() < end && !signal.aborted) {
       const answers = await Promise.all(others.map(isSound));
-      if (answers.every(Boolean)) return isReplicated();
+      // A feature that this process has not opened may be on no other disk.
+      if (answers.every(Boolean) && stored.every(mayGo)) return isReplicated();
       await pause(clock, INTERVAL, signal);
     }
     return false;

@@ -2,6 +2,7 @@
 import fs from "node:fs";
 import { DatabaseSync } from "node:sqlite";
 import { createNode } from "@devts/devts";
+import { jobs } from "@devts/devts/jobs";
 import { StorageError } from "@devts/devts/storage";
 import { sqlite } from "@devts/devts/storage/sqlite";
 import { memory } from "@devts/devts/transport/memory";
@@ -110,6 +111,7 @@ function clusterIn(folder: string, copies = 3): (id: string) => Running {
       "books",
       internalObjects(Book, { copies }, { partitions: 4 }),
     );
+    node.use("mails", jobs());
     const join = VOTERS.map((other) => `memory://${other}`);
     const started = node.start({ listen: `memory://${id}`, join });
     started.catch(() => {});
@@ -117,10 +119,14 @@ function clusterIn(folder: string, copies = 3): (id: string) => Running {
   };
 }
 
-/** Leaves the files of a cluster in which only "a" and "b" have the line 2, and "a" has then lost its log. */
-async function withLoss(): Promise<{ readonly path: string } & Disposable> {
+/** Leaves the files of a cluster in which only "a" and "b" have the line 2, and "a" has then lost its log. Its file has `table`. */
+async function withLoss(
+  table = "books",
+): Promise<{ readonly path: string } & Disposable> {
   using live = tempFolder();
   const folder = tempFolder();
+  const identity = { cluster: "shop", name: table };
+  await (await sqlite(`${live.path}/a.db`).open(identity)).close();
   const start = clusterIn(live.path);
   await using a = start("a");
   await using b = start("b");
@@ -166,6 +172,16 @@ Deno.test("a replica that has lost its log waits for the only other one with the
 Deno.test("a file with a loss stays in place if a feature has no other replicas", async () => {
   using folder = await withLoss();
   await using a = clusterIn(folder.path, 1)("a");
+  await assertRejects(() => a.books.ready, StorageError, "lost commits");
+  assertEquals(fs.readdirSync(folder.path).join().includes("-lost-"), false);
+});
+
+Deno.test("a file with a loss stays in place if it has a feature that is not mounted yet", async () => {
+  using folder = await withLoss("settings");
+  const start = clusterIn(folder.path);
+  await using a = start("a");
+  await using _b = start("b");
+  await using _c = start("c");
   await assertRejects(() => a.books.ready, StorageError, "lost commits");
   assertEquals(fs.readdirSync(folder.path).join().includes("-lost-"), false);
 });

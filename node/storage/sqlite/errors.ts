@@ -10,8 +10,8 @@ export interface Failure {
   readonly damage?: string;
   /** The key of a row with a wrong checksum. */
   readonly key?: string | undefined;
-  /** `true` for a {@linkcode LostCommits}. */
-  readonly isLoss?: boolean;
+  /** See {@linkcode LostCommits}. */
+  readonly stored?: string[] | null;
   /** Is set for an {@linkcode UpgradeNeeded}. */
   readonly upgrade?: { readonly hasLostCommits: boolean };
 }
@@ -61,7 +61,10 @@ export class Damage extends Refusal {
 
 /** The write-ahead log of a file lacks commits, or the file itself is gone. Both are left as they are. */
 export class LostCommits extends Damage {
-  constructor(isOrphaned: boolean) {
+  /** The names of the tables in the file; `null` if they cannot be read. */
+  readonly stored: string[] | null;
+
+  constructor(isOrphaned: boolean, stored: string[] | null) {
     const accept =
       "start once with `createNode({ acceptLoss: true })` to go on without that data. For that option, a storage that wraps sqlite() must pass on both arguments of open() unchanged";
     super(
@@ -74,6 +77,7 @@ export class LostCommits extends Damage {
           : `put the -wal back, restore a backup, or ${accept}`,
       },
     );
+    this.stored = stored;
   }
 }
 
@@ -93,8 +97,8 @@ const FAILURES: Readonly<Record<number, StorageFailure>> = {
 export function explain(error: unknown): Failure {
   if (error instanceof Damage) {
     const { failure, message, advice, key } = error;
-    const isLoss = error instanceof LostCommits;
-    return { failure, message, damage: advice, key, isLoss };
+    const stored = error instanceof LostCommits ? error.stored : null;
+    return { failure, message, damage: advice, key, stored };
   }
   if (error instanceof UpgradeNeeded) {
     const { failure, message, hasLostCommits } = error;

@@ -1,6 +1,6 @@
 /**
  * A row with a damaged key spoils the gaps beside it, in which other objects may have their rows: see `rows.ts`. If only
- * one byte is wrong, the 48 bits of the checksum tell which key it had, and the row can return to its place.
+ * one byte is wrong, the checksum tells which key it had, and the row can return to its place.
  */
 import { Buffer } from "node:buffer";
 import type { DatabaseSync } from "node:sqlite";
