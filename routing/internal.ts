@@ -9,3 +9,4 @@ export type {
   PeriodicTimers,
 } from "./common/periodic_timers.ts";
 export type { ObservedMachine } from "./common/observed_machine.ts";
+export { epochOf } from "./incarnation.ts";

@@ -25,9 +25,7 @@ for (const storage of STORAGES) {
         );
       };
       const work = WORKS.join();
-      const usual = await askAll(servers, "capacity", { work, time: 2_000 });
-      const rate = 10 * sum(usual, "rate") / servers.length;
-      await askAll(servers, "peak", { work, rate, refused: 500 });
+      await askAll(servers, "peak", { work, rate: 5_000, refused: 200 });
       const ends = await askAll(servers, "settled");
       const done = await idsOf("ids", "done");
       const refused = await idsOf("ids", "refused");

@@ -15,12 +15,16 @@ const MAX_STEP = 500;
 /** The ids of the operations that have run here, and of its own by their outcomes. Only an audit has them. */
 let ids: Record<"ran" | "done" | "refused", string[]> | null = null;
 
+/** Follows each id in the data of an audit, so that the memory for waiting work is soon full. */
+let padding = "";
+
 function run(id: string): void {
-  ids?.ran.push(id);
+  // A substring would keep the padding in memory.
+  ids?.ran.push([...id.trimEnd()].join(""));
 }
 
 class Cart extends DefinedObject {
-  add(): void {
+  add(_padding: string): void {
     this.store.set("item", "tea");
     run(this.key);
   }
@@ -59,10 +63,10 @@ const started = node.start({ join });
 
 let last = 0;
 const WORKS: Record<string, (id: string) => Promise<unknown>> = {
-  calls: (id) => app.carts.get(id).add(),
-  jobs: (id) => app.mails.add(id),
-  publishes: (id) => app.sales.publish(id),
-  starts: (id) => app.checkouts.start(id),
+  calls: (id) => app.carts.get(id).add(padding),
+  jobs: (id) => app.mails.add(id + padding),
+  publishes: (id) => app.sales.publish(id + padding),
+  starts: (id) => app.checkouts.start(id + padding),
   searches: () => app.orders.find({ seller: last % 30 }, { limit: 10 }),
 };
 
@@ -126,7 +130,10 @@ await serve({
         (_, n) => app.orders.get(`${id}-${n}`).save(n % 30),
       ),
     );
-    if (args.has("isAudited")) ids = { ran: [], done: [], refused: [] };
+    if (args.has("isAudited")) {
+      ids = { ran: [], done: [], refused: [] };
+      padding = " ".repeat(100_000);
+    }
     return {};
   },
   /** Returns the operations a second of callers that wait for their answers. */

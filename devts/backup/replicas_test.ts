@@ -3,7 +3,7 @@ import { assertEquals, assertNotEquals, assertRejects } from "@std/assert";
 import type { Node } from "@devts/node";
 import { type Coordination, coordination } from "@devts/node/coordination";
 import { memoryStorage, type Storage } from "@devts/node/storage";
-import { snapshotSourceOf } from "../../node/storage/snapshots.ts";
+import { snapshotSourceOf } from "../../node/storage/_files.ts";
 import { testSeeds } from "../../tests/harness/seeds.ts";
 import { Cluster } from "./_clusters.ts";
 import { MemoryFile } from "./_memory_file.ts";

@@ -105,3 +105,5 @@ export async function keysIn(path: string): Promise<string[]> {
   const table = await storage.open({ cluster: "test", name: "seats" });
   return (await Array.fromAsync(table.read())).flat().map(({ key }) => key);
 }
+
+export { snapshotSourceOf } from "./snapshots.ts";

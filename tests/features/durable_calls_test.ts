@@ -343,7 +343,7 @@ Deno.test("a result whose key has the ids of two running steps stays until both 
   assertEquals(await clock.settle(accounts.get("ada").entries()), [3, 3]);
 });
 
-Deno.test("an idempotency key that returns with other arguments is logged, also after an eviction", async () => {
+Deno.test("an idempotency key that returns with other arguments is refused, also after an eviction", async () => {
   await using world = virtualWorld();
   const bank = bankOf(world);
   const { clock } = world;
@@ -353,7 +353,10 @@ Deno.test("an idempotency key that returns with other arguments is logged, also 
   assertEquals(warningsOf(bank), "");
   await clock.pass(5 * MINUTE);
   assertEquals(bank.accounts.counters.objects, 0);
-  await clock.settle(ada.deposit(3));
-  assert(warningsOf(bank).includes("but other arguments"));
+  await assertRejects(
+    () => clock.settle(ada.deposit(3)),
+    Error,
+    "but other arguments",
+  );
   assertEquals(await clock.settle(ada.entries()), [100]);
 });

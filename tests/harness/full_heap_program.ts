@@ -1,4 +1,4 @@
-/** Gives objects fields of 200 MB in all, and then one object rows of 27 MB. Prints the warnings. */
+/** Gives objects fields of 200 MB in all, and then lets one object grow. Prints the warnings, and the refusal. */
 import process from "node:process";
 import { createNode } from "@devts/devts";
 import { KeyedObject, objects } from "@devts/devts/objects";
@@ -28,4 +28,8 @@ await using node = createNode({
 const pages = node.use("pages", objects(Page, { maxMemory: 2 ** 30 }));
 await node.start();
 for (let n = 0; n < 500; n++) await pages.get(`page ${n}`).search();
-for (let n = 0; n < 30; n++) await pages.get("album").add();
+try {
+  for (let n = 0; n < 100; n++) await pages.get("album").add();
+} catch (error) {
+  warn(String(error));
+}

@@ -1,4 +1,4 @@
-import { assert, assertEquals, assertMatch } from "@std/assert";
+import { assert, assertMatch } from "@std/assert";
 import { TEST_CONFIG } from "../../tools/members.ts";
 
 async function logOf(): Promise<string> {
@@ -17,8 +17,9 @@ async function logOf(): Promise<string> {
   return log;
 }
 
-Deno.test("a server survives fields that exceed its heap, and names an object that grows towards it", async () => {
-  const log = await logOf();
-  assertMatch(log, /the heap is almost full/);
-  assertEquals(log.match(/Page ".*" may need/g), ['Page "album" may need']);
+Deno.test("a server survives fields that exceed its heap, and an object that grows towards it", async () => {
+  assertMatch(
+    await logOf(),
+    /Page "album": its \d+ rows would take half of this server's heap/,
+  );
 });

@@ -3,7 +3,7 @@
  * paused database. So a call is only given up once two of its owners have **exited**: they have restarted, or stay silent
  * for longer than most network partitions last.
  */
-import { epochOf } from "@devts/routing";
+import { epochOf } from "@devts/routing/internal";
 import { pause } from "@devts/routing/clock";
 import type { Scope } from "../../behaviours/scope.ts";
 import type { Member } from "../../types.ts";
