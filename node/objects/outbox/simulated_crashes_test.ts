@@ -323,17 +323,17 @@ const RULES: Record<
     },
     ["commits.ts", "this.#isTidying = false;", ""],
   ],
-  "a plain call that crashes its servers is named": [
+  "a plain call is given up once two of its owners have exited": [
     async (site) => {
       await site.start("a", "b");
-      const named = 'parse() of Page "bad" may crash its servers';
       await assertRejects(
         () => site.ask(({ pages }) => pages.get("bad").parse("huge")),
         Error,
-        named,
+        'parse() of Page "bad" was given up: two servers exited',
       );
-      assert(site.log.of("warn").some((line) => line.includes(named)));
+      assertEquals(site.crashes.length, 2);
     },
+    ["lost_owners.ts", "MAX_EXITS = 2", "MAX_EXITS = 3"],
   ],
 };
 
