@@ -370,16 +370,15 @@ Deno.test("malformed options of labels are refused", () => {
   }
 });
 
-Deno.test("searches can be aborted, and their number is limited", async () => {
+Deno.test("searches can be aborted, and a burst of them waits its turn", async () => {
   await using shop = new Shop();
   const { orders } = await shop.start(OPTIONS);
   const where = { state: "open" };
   await shop.wait(orders.count(where));
   const abort = new AbortController();
+  const others = Array.from({ length: 2_000 }, () => orders.count(where));
   const aborted = orders.find(where, { signal: abort.signal });
-  const others = Array.from({ length: 999 }, () => orders.count(where));
   abort.abort(new Error("enough"));
-  await assertRejects(() => orders.count(where), Error, "already waiting");
   await assertRejects(() => shop.wait(aborted), Error, "enough");
   await shop.wait(Promise.all(others));
   assertEquals(await shop.wait(orders.count(where)), 0);
