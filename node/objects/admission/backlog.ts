@@ -71,8 +71,11 @@ export class Backlog {
   #offered = 0;
   #done = 0;
   #samples = 0;
-  /** Amount that ends in a ms. */
+  /** The highest recent amount that has ended in a ms. */
   #rate = 0;
+  /** The amount that has ended since the backlog began to grow, and that time in ms. */
+  #doneInGrowth = 0;
+  #timeOfGrowth = 0;
   /** Work by which the backlog has grown steadily, in ms. It falls with the time in which that does not grow. */
   #growth = 0;
   /** `true` from when the backlog has reached a bound of time or memory, until that growth is over. */
@@ -138,7 +141,11 @@ export class Backlog {
   #whyLate(timeout: number, ahead: number): string | null {
     if (this.#samples < SAMPLES) return null;
     const wait = (ahead - this.window) / this.#rate;
-    if (wait > Math.max(timeout, LONG_WAIT)) this.#isOverloaded = true;
+    // Busy servers answer in bursts, so the highest rate can be far above the true one.
+    const meanWait = this.#growth > LASTING / 2
+      ? ahead * this.#timeOfGrowth / this.#doneInGrowth
+      : wait;
+    if (meanWait > Math.max(timeout, LONG_WAIT)) this.#isOverloaded = true;
     if (wait <= this.#patience * timeout || isContinuation()) return null;
     return wait > timeout ? TOO_LATE : OVERLOADED;
   }
@@ -170,6 +177,9 @@ export class Backlog {
     const change = excess > MIN_GROWTH
       ? Math.min(excess, MAX_GROWTH) * Math.min(time, MAX_SAMPLE)
       : -time;
+    if (this.#growth === 0) this.#doneInGrowth = this.#timeOfGrowth = 0;
+    this.#doneInGrowth += this.#done;
+    this.#timeOfGrowth += time;
     this.#growth = Math.max(0, Math.min(LASTING, this.#growth + change));
   }
 }

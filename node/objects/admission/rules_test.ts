@@ -204,6 +204,24 @@ rule("methods that await take no slots", {
   assert(all.clock.now() - begun < 3_000);
 });
 
+Deno.test("an overload is noticed although the answers come in bursts", () => {
+  let now = 0;
+  const backlog = new Backlog(
+    new Gate(),
+    { now: () => now },
+    CALL_LIMITS.window,
+  );
+  // Each second brings 1,000 calls, and each third one 600 answers.
+  for (; now < 15_000; now += 300) {
+    for (let n = 0; n < 300; n++) {
+      if (backlog.refusal(1, 0, 30_000) === null) backlog.add(1);
+    }
+    const answers = now % 3_000 === 0 ? Math.min(600, backlog.size) : 0;
+    for (let n = 0; n < answers; n++) backlog.remove(1, true);
+  }
+  assert(backlog.sheds(5_000, 30_000));
+});
+
 Deno.test("the gate bounds bytes, and keeps room for work that need not wait", () => {
   const gate = new Gate(100_000);
   const clock = { now: () => 0 };
