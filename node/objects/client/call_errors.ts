@@ -184,7 +184,7 @@ function whyNoTable(
 
 /** Says why no owner of the key has answered. */
 function whyNoAnswer(
-  { node, isMissing, line, previous }: WaitingCall,
+  { node, isMissing, line, previous, doubts }: WaitingCall,
   { entry, others, lack, absent, freeze, lacksServer }: Situation,
 ): string {
   if (freeze) return describeFreeze(freeze);
@@ -203,7 +203,7 @@ function whyNoAnswer(
   if (node === "" && previous) {
     return `it has waited behind an earlier call of ${previous.method}() on this key`;
   }
-  if (node === "" && line?.isSending) {
+  if (node === "" && doubts === 0 && line?.isSending) {
     return `it has waited behind other calls of this node, as node "${owner}" or its storage answers too slowly`;
   }
   if (node === "") {
