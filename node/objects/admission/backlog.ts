@@ -141,11 +141,17 @@ export class Backlog {
   #whyLate(timeout: number, ahead: number): string | null {
     if (this.#samples < SAMPLES) return null;
     const wait = (ahead - this.window) / this.#rate;
+    const isGrowing = this.#growth > LASTING / 2;
     // Busy servers answer in bursts, so the highest rate can be far above the true one.
-    const meanWait = this.#growth > LASTING / 2
+    const meanWait = isGrowing
       ? ahead * this.#timeOfGrowth / this.#doneInGrowth
       : wait;
-    if (meanWait > Math.max(timeout, LONG_WAIT)) this.#isOverloaded = true;
+    // The excess is uneven, so some backlogs would reach their bound only long after the others.
+    const isKnown = isGrowing && this.#busyAt - this.#gate.overloadedAt < CALM;
+    if (isKnown || meanWait > Math.max(timeout, LONG_WAIT)) {
+      this.#isOverloaded = true;
+    }
+    if (this.#isOverloaded && isGrowing) this.#gate.overloadedAt = this.#busyAt;
     if (wait <= this.#patience * timeout || isContinuation()) return null;
     return wait > timeout ? TOO_LATE : OVERLOADED;
   }

@@ -23,6 +23,8 @@ export const NO_MEMORY =
 
 /** The count and the size of the accepted work of a node. */
 export class Gate {
+  /** Last time at which a backlog of the node was overloaded, in ms. */
+  overloadedAt = -Infinity;
   #count = 0;
   #bytes = 0;
   #untilReading = 0;

@@ -222,6 +222,25 @@ Deno.test("an overload is noticed although the answers come in bursts", () => {
   assert(backlog.sheds(5_000, 30_000));
 });
 
+Deno.test("a backlog that grows slowly joins the overload of another one", () => {
+  let now = 0;
+  const gate = new Gate();
+  // Of both, 100 calls end in a step.
+  const all = [1_000, 200].map((calls) => {
+    const backlog = new Backlog(gate, { now: () => now }, CALL_LIMITS.window);
+    return { calls, backlog };
+  });
+  for (; now < 10_000; now += 300) {
+    for (const { calls, backlog } of all) {
+      for (let n = 0; n < calls; n++) {
+        if (backlog.refusal(1, 0, 30_000) === null) backlog.add(1);
+      }
+      for (let n = 0; n < 100; n++) backlog.remove(1, true);
+    }
+  }
+  assert(all.every(({ backlog }) => backlog.sheds(5_000, 30_000)));
+});
+
 Deno.test("the gate bounds bytes, and keeps room for work that need not wait", () => {
   const gate = new Gate(100_000);
   const clock = { now: () => 0 };
