@@ -1,10 +1,5 @@
 /** What objects and handlers publish to each other, with the real features on one node. */
-import {
-  assert,
-  assertEquals,
-  assertRejects,
-  assertStringIncludes,
-} from "@std/assert";
+import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { createNode, type Node } from "@devts/devts";
 import { jobs, PermanentError } from "@devts/devts/jobs";
 import {
