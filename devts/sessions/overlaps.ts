@@ -16,9 +16,16 @@ const ISO_TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d/;
 /** The fields of middleware that belong to no others: flash messages, those of Passport, and tokens against CSRF. */
 const SEPARATE = /^(?:flash|messages)$|[cx]srf/i;
 
+/** The changes of a save to apply, and the names of the fields for which it fails. */
+export interface Merge {
+  readonly kept: readonly Change[];
+  readonly lost: readonly string[];
+}
+
 /**
- * Returns the changes to apply to a stored session: `changes` itself, unless it loses. If others have given one of their fields another value since
- * `before`, and have changed further fields, the earlier saves win. Only what a logout does is applied then.
+ * Decides which changes of a save apply. If others have given one of its fields another value since `before`, and have changed
+ * further fields, the earlier saves win. Only what a logout does is applied then. A field that they have changed too is
+ * not lost: the result is the same as if this save had come first.
  *
  * @param now The time in ms since 1970.
  */
@@ -27,7 +34,7 @@ export function withoutOverlap(
   before: Json,
   stored: Json,
   now: number,
-): readonly Change[] {
+): Merge {
   const partsOf = (change: Change, from = before): Change[] =>
     "value" in change
       ? changesBetween(valueAt(from, change.path), change.value, change.path)
@@ -41,7 +48,7 @@ export function withoutOverlap(
   const differs = (change: Change): boolean =>
     "value" in change && partsOf(change, stored).length > 0;
   const own = changes.filter((change) => !isSeparate(change));
-  if (own.length === 0) return changes;
+  if (own.length === 0) return { kept: changes, lost: [] };
   const theirs = new Set(
     fieldsBetween(before, stored).filter((change) => !isSeparate(change)).map(
       fieldOf,
@@ -51,11 +58,15 @@ export function withoutOverlap(
     theirs.has(fieldOf(one)) && differs(one)
   );
   if (!isContested || theirs.isSubsetOf(new Set(changes.map(fieldOf)))) {
-    return changes;
+    return { kept: changes, lost: [] };
   }
-  return changes.flatMap((change) =>
+  const kept = changes.flatMap((change) =>
     own.includes(change) ? partsOf(change).filter(isRemoval) : change
   );
+  const lost = own.filter((one) =>
+    !theirs.has(fieldOf(one)) && !partsOf(one).every(isRemoval)
+  );
+  return { kept, lost: lost.map(({ path }) => path.at(-1) ?? "") };
 }
 
 function fieldOf({ path }: Change): string {

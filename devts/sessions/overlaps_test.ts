@@ -1,7 +1,9 @@
-import { assertEquals, assertStringIncludes } from "@std/assert";
+import { assertEquals, assertRejects } from "@std/assert";
+import { promisify } from "node:util";
 import { createNode } from "@devts/devts";
 import { memoryStorage } from "@devts/node/storage";
 import type { Json } from "./changes.ts";
+import { fastifySessionStore } from "../adapters/express_session.ts";
 import { hasConditionalSaves, SAVE_IF } from "./conditional.ts";
 import { sessions } from "./mod.ts";
 
@@ -28,6 +30,12 @@ const CASES: Record<string, readonly [Json, Json, Json, Json]> = {
     hono(OWN),
     hono({ ...SHOP, ...BANK }),
     hono(OWN),
+  ],
+  "one that sets only a field of the other does not fail": [
+    { page: "/" },
+    { page: "/cart", cart: ["tea"] },
+    { page: "/help" },
+    { page: "/cart", cart: ["tea"] },
   ],
   "a logout still wins": [
     { ...SHOP, user: "ada", token: "t", isIn: true, passport: { user: 1 } },
@@ -116,18 +124,32 @@ for (const [name, [before, first, second, result]] of Object.entries(CASES)) {
   });
 }
 
-Deno.test("the log names the fields of a save that loses", async () => {
-  const lines: string[] = [];
-  const warn = (line: string): void => void lines.push(line);
-  await using node = createNode({
-    cluster: "test",
-    storage: memoryStorage(),
-    logger: { debug() {}, info() {}, warn, error: warn },
-  });
+Deno.test("a save that loses a field of its own rejects, still logs out, and can be repeated", async () => {
+  await using node = createNode({ cluster: "test", storage: memoryStorage() });
   const all = node.use("all", sessions());
-  await all.create("a", SHOP, HOUR);
-  await all.change("a", SHOP, OWN, HOUR);
-  assertEquals(lines, []);
-  await all.change("a", SHOP, { ...SHOP, ...BANK }, HOUR);
-  assertStringIncludes(lines.join(), 'has lost its changes to "team"');
+  if (!hasConditionalSaves(all)) throw new TypeError("no conditional saves");
+  const always = { path: ["generation"], oneOf: [null] };
+  const store = fastifySessionStore(all);
+  const before = { ...SHOP, user: "ada" };
+  const after = { ...SHOP, ...BANK, theme: "dark", user: null };
+  await all.create("a", before, HOUR);
+  const read = await promisify(store.get.bind(store))("a");
+  for (
+    const save of [
+      () => all.change("a", before, after, HOUR),
+      () => all[SAVE_IF]("a", always, before, after, HOUR),
+      () =>
+        promisify<string, object, void>(store.set.bind(store))(
+          "a",
+          Object.assign({}, read, after),
+        ),
+    ]
+  ) {
+    await all.create("a", { ...before, ...OWN }, HOUR);
+    const error = await assertRejects(save, Error, 'save "theme" in a session');
+    assertEquals(Reflect.get(error, "code"), "conflict");
+    assertEquals(await all.get("a"), { ...OWN, user: null });
+  }
+  await all.change("a", { ...OWN, user: null }, after, HOUR);
+  assertEquals(await all.get("a"), after);
 });
