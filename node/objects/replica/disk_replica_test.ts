@@ -5,6 +5,10 @@ import { VirtualClock } from "@devts/routing/testing";
 import { withRandomReads } from "../../storage/random_reads.ts";
 import { memoryStorage } from "../../storage/memory.ts";
 import { sqlite } from "../../storage/sqlite.ts";
+import { DAMAGED_KEYS } from "../../storage/damage.ts";
+import { StorageError } from "../../storage/types.ts";
+import { eventually } from "../../tests/_support.ts";
+import { DamagedRows } from "../cold/damaged_rows.ts";
 import { DiskReplica } from "./disk_replica.ts";
 import { encodeHead, headKey, idOf, promiseKey, rowPrefix } from "./rows.ts";
 
@@ -277,3 +281,62 @@ Deno.test("a key whose head is read while a host deletes its partition does not 
 async function wait(steps: number): Promise<void> {
   for (let i = 0; i < steps; i++) await null;
 }
+
+Deno.test("a damaged row is not replaced while the journal has its value", async () => {
+  const table = await withRandomReads(
+    await memoryStorage().open({ cluster: "test", name: "copies" }),
+  );
+  const term = { partition: 0, epoch: 1, table: 1 };
+  const stored = `${rowPrefix(0, "queue")}djob`;
+  let isDamaged = true;
+  const replica = await DiskReplica.open({
+    clock: systemClock(),
+    random: () => 0.5,
+    lease: 1_000,
+    signal: new AbortController().signal,
+    piece: 1_024,
+    onPromise: () => {},
+    damagedRows: new DamagedRows({
+      traits: { replaceDamaged: () => Uint8Array.of(0) },
+      isSole: () => true,
+      endEpoch: () => {},
+    }),
+    table: {
+      get: (keys) => table.get(keys),
+      close: () => table.close(),
+      async commit(rows) {
+        await table.commit(rows);
+        isDamaged &&= !rows.some(({ key }) => key === stored);
+      },
+      list(prefix, after, limit) {
+        if (!isDamaged || !stored.startsWith(prefix)) {
+          return table.list(prefix, after, limit);
+        }
+        const error = new StorageError("malformed", "wrong checksum");
+        DAMAGED_KEYS.set(error, stored);
+        return Promise.reject(error);
+      },
+    },
+  });
+  await replica.seal(term, true);
+  const head = { version: [1, 1] as const, size: 5, alarm: 0 };
+  const rows = [["djob", Uint8Array.of(7)] as const];
+  await replica.write([
+    {
+      key: "queue",
+      term,
+      size: 0,
+      from: null,
+      piece: 0,
+      isLast: true,
+      head,
+      rows,
+    },
+  ]);
+  assertEquals(await replica.rows(term, "queue", head.version, ""), null);
+  await eventually(() => !isDamaged);
+  assertEquals(await replica.rows(term, "queue", head.version, ""), {
+    ok: rows,
+  });
+  await replica.close();
+});
