@@ -5,7 +5,7 @@ import { MovedError, OutageError } from "../../replication/quorum.ts";
 import type { Store } from "./key_store.ts";
 
 /** Name of the only row of a segment. */
-const ROW = "segment";
+export const SEGMENT_ROW = "segment";
 /** Pause before an access is retried in an outage, in ms. */
 const RETRY = 50;
 
@@ -55,10 +55,10 @@ export function segmentsOf(
   return {
     get: (key) =>
       access(key, (store) => {
-        const bytes = store.get(ROW);
+        const bytes = store.get(SEGMENT_ROW);
         return bytes instanceof Uint8Array ? bytes : null;
       }),
-    put: (key, bytes) => access(key, (store) => store.set(ROW, bytes)),
+    put: (key, bytes) => access(key, (store) => store.set(SEGMENT_ROW, bytes)),
     delete: (key) => access(key, (store) => store.clear()),
   };
 }
