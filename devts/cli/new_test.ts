@@ -34,6 +34,11 @@ Deno.test("`new` writes projects that are formatted, and whose tests pass", () =
       assertEquals([code, errors], [0, ""]);
       assertStringIncludes(out, `cd ${path}`);
       config = JSON.parse(await Deno.readTextFile(`${path}/deno.json`));
+      // Only with that flag can a node refuse the other users of its machine.
+      assertStringIncludes(
+        JSON.stringify(config.tasks),
+        '"start":"deno run -A ',
+      );
       await deno(path, "fmt", "--check");
     }
 
