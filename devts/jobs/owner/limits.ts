@@ -5,6 +5,7 @@ import type { QueueRules } from "../options.ts";
 import type { Entry, Finished } from "./entry.ts";
 import type { GroupLimits } from "./group_limits.ts";
 import type { Keys } from "./keys.ts";
+import { JOB_WEIGHT, type Sizes } from "./sizes.ts";
 
 /** The default of `maxJobs` for a queue that must fit into memory. */
 const IN_MEMORY = 100_000;
@@ -27,6 +28,7 @@ type Storage = Pick<ColdRows, "whyNotLong">;
 /** Options of {@linkcode Limits}. */
 export interface LimitsContext {
   readonly rules: QueueRules;
+  readonly sizes: Pick<Sizes, "maxWeight">;
   readonly warn: (message: string) => void;
 }
 
@@ -37,6 +39,7 @@ export class Limits {
   /** Maximum numbers of jobs. */
   readonly #inMemory: number;
   readonly #inStorage: number;
+  readonly #maxWeight: number;
   readonly #warned = new Set<string>();
 
   constructor(cold: Storage | null, context: LimitsContext) {
@@ -44,18 +47,26 @@ export class Limits {
     this.#context = context;
     this.#inMemory = maxInMemory(context.rules);
     this.#inStorage = context.rules.maxJobs ?? IN_STORAGE;
+    this.#maxWeight = context.sizes.maxWeight ?? Infinity;
   }
 
   /** Returns true if the queue may have this number of open and failed jobs, with this size in memory, in bytes. */
   allowOpen(count: number, size: number): boolean {
-    return count <= this.#inMemory && size <= this.#context.rules.maxBytes ||
+    return count <= this.#inMemory && size <= this.#context.rules.maxBytes &&
+        JOB_WEIGHT * count + size <= this.#maxWeight ||
       count <= this.#inStorage && this.#keepsColdRows;
   }
 
-  /** Returns true if the queue may keep this number of done or of cancelled jobs, with this size in memory, in bytes. */
-  allowFinished(status: Finished, count: number, size: number): boolean {
+  /** Returns true if a queue of some weight may keep this number of done or of cancelled jobs, with this size in memory, in bytes. */
+  allowFinished(
+    status: Finished,
+    count: number,
+    size: number,
+    weight: number,
+  ): boolean {
     const { maxBytes } = this.#context.rules;
-    return count <= this.#inMemory && weightOf(status, size) <= maxBytes ||
+    return count <= this.#inMemory && weightOf(status, size) <= maxBytes &&
+        weight <= this.#maxWeight ||
       count <= this.#inStorage && this.#keepsColdRows;
   }
 
@@ -99,15 +110,26 @@ export class Limits {
   /** Says why the queue takes no further job, and what to do. */
   whyFull(open: number, failed: number): string {
     const why = this.#cold?.whyNotLong;
-    const limit = why === null
-      ? this.#inStorage
-      : `${this.#inMemory}, or 256 MiB`;
+    const isHeapFull = why !== null && open + failed < this.#inMemory &&
+      this.#maxWeight <
+        JOB_WEIGHT * (open + failed) + this.#context.rules.maxBytes;
+    const [limit, remedy] = why === null
+      ? [`below maxJobs, which is ${this.#inStorage}`, "or raise maxJobs"]
+      : isHeapFull
+      ? [
+        "in the heap of its owner",
+        "raise the limit of the heap, or pass less data",
+      ]
+      : [
+        `below maxJobs, which is ${this.#inMemory}, or 256 MiB`,
+        "raise maxJobs, or pass less data",
+      ];
     const remedies = [
       ...failed > 0 ? ["retry or remove the failed jobs"] : [],
       "add workers",
-      why === null ? "or raise maxJobs" : "raise maxJobs, or pass less data",
+      remedy,
     ];
-    return `the queue is full: its ${open} open and ${failed} failed jobs leave no room below maxJobs, which is ${limit}; ${
+    return `the queue is full: its ${open} open and ${failed} failed jobs leave no room ${limit}; ${
       remedies.join(", ")
     }${why ? `. It must fit into memory, as ${why}` : ""}`;
   }

@@ -8,13 +8,13 @@ Deno.test("the default of maxJobs rises only where no owner must load the whole 
   ): boolean[] => {
     const limits = new Limits(
       { whyNotLong },
-      { rules: rulesOf({}), warn: () => {} },
+      { rules: rulesOf({}), sizes: {}, warn: () => {} },
     );
     return [
       ...[100_000, 100_001, 20_000_001].map((count) =>
         limits.allowOpen(count, 0)
       ),
-      limits.allowFinished("failed", 100_001, 0),
+      limits.allowFinished("failed", 100_001, 0, 0),
     ];
   };
   assertEquals(allowed(null), [true, true, false, true]);

@@ -1,4 +1,5 @@
 /** When a queue becomes long, and how much of it stays in memory. Simulations pass tiny sizes. */
+import { readHeap } from "@devts/node/objects/internal";
 import type { PackSizes } from "../ids.ts";
 import { MAX_PACKED } from "./packs/format.ts";
 
@@ -10,6 +11,8 @@ export interface Sizes {
   readonly burst?: number;
   /** Weight of all jobs and keys from which a queue is long. */
   readonly longWeight: number;
+  /** Maximum weight of a queue that cannot become long. The default is none. */
+  readonly maxWeight?: number;
   /** Weight below which it is short again. */
   readonly shortWeight: number;
   /** Maximum number of jobs in a read. */
@@ -33,14 +36,16 @@ export const JOB_WEIGHT = 1_000;
 export const SUSPECT_WINDOWS = 16;
 
 const MIB = 2 ** 20;
+const HEAP = readHeap().limit;
 
 /** The sizes for applications. */
 export const SIZES: Sizes = {
   longOpen: 20_000,
   burst: 10_000,
   // About 100,000 small jobs. A busy queue with few open ones pays for no index until it must keep more than that.
-  longWeight: 128 * MIB,
-  shortWeight: 6 * MIB,
+  longWeight: Math.min(128 * MIB, HEAP / 8),
+  maxWeight: 0.4 * HEAP,
+  shortWeight: Math.min(6 * MIB, HEAP / 32),
   page: 1_000,
   window: 2 * MIB,
   // About 5,000 small jobs: more than three workers with a `concurrency` of 24 take during a read.

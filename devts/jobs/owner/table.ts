@@ -395,7 +395,12 @@ export class JobTable {
       const ended = grace ? before + grace : job.ended;
       const isKept = ended > before &&
         (status === "failed" ||
-          this.limits.allowFinished(status, this.#counts[status], list.size));
+          this.limits.allowFinished(
+            status,
+            this.#counts[status],
+            list.size,
+            this.weight,
+          ));
       if (isKept) return ended;
       this.delete(job.id);
     }

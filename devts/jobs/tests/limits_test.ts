@@ -8,7 +8,7 @@ import {
 } from "@std/assert";
 import { jobsWith } from "../jobs.ts";
 import { JobError, jobs } from "../mod.ts";
-import { SIZES } from "../owner/sizes.ts";
+import { JOB_WEIGHT, SIZES } from "../owner/sizes.ts";
 import { Cluster } from "./_cluster.ts";
 import { DatabaseCluster, TINY } from "./_database_cluster.ts";
 
@@ -132,5 +132,24 @@ Deno.test("a node says once which of its options differ from those of the owner"
   assertMatch(
     differences().join(),
     /the node "n1": concurrency is 1 here, and not set there; rate is \{ limit: 2, window: 10 \} here, and \{ limit: 1, window: 10 \} there\. The owner enforces its own/,
+  );
+});
+
+Deno.test("a queue that must fit into a small heap refuses jobs, and first deletes done ones", async () => {
+  const sizes = { ...SIZES, maxWeight: 14 * JOB_WEIGHT };
+  const cluster = await Cluster.start("ABC", {}, { jobsWith, sizes });
+  const [{ clock }, queue] = [cluster, cluster.queue("A")];
+  const ids = await clock.settle(queue.addMany(manyOf(10, {})));
+  const worker = queue.work(() => "");
+  await clock.settle(Promise.all(ids.map((id) => queue.result(id))));
+  worker.stop();
+  await clock.pass(1_000);
+  await clock.settle(queue.addMany(manyOf(10, {})));
+  const { waiting, done } = await clock.settle(queue.counts());
+  assert(waiting === 10 && done <= 4, `${waiting} wait, and ${done} are done`);
+  await assertRejects(
+    () => clock.settle(queue.addMany(manyOf(5, {}))),
+    JobError,
+    "no room in the heap of its owner",
   );
 });
