@@ -3,13 +3,12 @@
  * is settled within its timeout, however many are before it.
  */
 import type { Scope } from "@devts/node";
+import { internalsOf } from "@devts/node/internal";
 import { TimeoutError } from "@devts/node/objects";
 import {
+  type Admission,
   Backlog,
-  type Gate,
-  gateOf,
   isContinuation,
-  OVERLOADED,
 } from "@devts/node/objects/internal";
 
 /** Time by which the error of a call may follow a deadline, in ms. That error knows the cause. */
@@ -19,6 +18,8 @@ const OVERHEAD = 1_500;
 
 /** Items that are sent as a whole. */
 export interface Entry {
+  /** Their number. */
+  readonly items: number;
   /** Their size, in bytes. */
   readonly size: number;
   /** The part of a call that they take, from 0 to 1. */
@@ -37,11 +38,10 @@ interface Held<T> {
 /** A queue of entries, whose first ones may be under way. */
 export class Intake<T extends Entry> {
   readonly #scope: Pick<Scope, "clock">;
-  readonly #gate: Gate;
+  readonly #admission: Admission;
   readonly #backlog: Backlog;
   readonly #timeout: number;
   readonly #what: string;
-  readonly #refuse: (entry: T, why: string) => Error;
   #sent: Held<T>[] = [];
   #waiting: Held<T>[] = [];
   /** Why the last call has failed; empty if it has not. */
@@ -51,18 +51,16 @@ export class Intake<T extends Entry> {
   /**
    * @param timeout In ms.
    * @param what Starts the message of an error.
-   * @param refuse Returns the error of an entry that the node refuses.
    */
   constructor(
     scope: Scope,
+    admission: Admission,
     timeout: number,
     what: string,
-    refuse: (entry: T, why: string) => Error,
   ) {
-    this.#refuse = refuse;
     this.#scope = scope;
-    this.#gate = gateOf(scope);
-    this.#backlog = new Backlog(this.#gate, scope.clock, { min: 1, max: 1 });
+    this.#admission = admission;
+    this.#backlog = new Backlog(admission, { min: 1, max: 1 });
     this.#timeout = timeout;
     this.#what = what;
     // A drain waits for calls, but does not know the entries that wait for one.
@@ -77,6 +75,17 @@ export class Intake<T extends Entry> {
     return this.#waiting.length;
   }
 
+  /** Returns a rejected call if the node would refuse any entry now, or else `null`. Most of the cost of a refusal is to prepare its entry. */
+  refuseEarly(): Promise<never> | null {
+    const share = this.#waiting.at(-1)?.entry.share;
+    const why = share && this.#backlog.refusal(share, OVERHEAD, this.#timeout);
+    if (!why) return null;
+    const internals = internalsOf(this.#scope);
+    const call = internals.beginCall<never>(null);
+    internals.fail(call, this.#admission.refuse(why), true);
+    return call.promise;
+  }
+
   /**
    * Adds an entry, or throws if the node refuses it.
    *
@@ -88,11 +97,11 @@ export class Intake<T extends Entry> {
       OVERHEAD + entry.size,
       this.#timeout,
     );
-    if (why !== null) throw this.#refuse(entry, why);
+    if (why !== null) throw this.#admission.refuse(why, entry.items);
     const mayBeShed = !isContinued && this.#backlog.size >= 1 &&
       !isContinuation();
     this.#backlog.add(entry.share);
-    this.#gate.hold(OVERHEAD + entry.size);
+    this.#admission.gate.hold(OVERHEAD + entry.size);
     const deadline = this.#scope.clock.now() + this.#timeout;
     this.#waiting.push({ entry, deadline, mayBeShed });
     this.#watch();
@@ -132,21 +141,22 @@ export class Intake<T extends Entry> {
   }
 
   #shed(now: number): void {
-    const isOld = ({ deadline }: Held<T>): boolean =>
-      this.#backlog.sheds(now - deadline + this.#timeout, this.#timeout);
+    const whyShed = ({ deadline }: Held<T>): string | null =>
+      this.#backlog.shedding(now - deadline + this.#timeout, this.#timeout);
     const [first] = this.#waiting;
-    if (!first || !isOld(first)) return;
+    if (!first || !whyShed(first)) return;
     this.#waiting = this.#waiting.filter((held) => {
-      if (!held.mayBeShed || !isOld(held)) return true;
+      const why = held.mayBeShed && whyShed(held);
+      if (!why) return true;
       this.#remove(held.entry, false);
-      held.entry.reject(this.#refuse(held.entry, OVERLOADED));
+      held.entry.reject(this.#admission.refuse(why, held.entry.items));
       return false;
     });
   }
 
   #remove({ share, size }: T, isDone: boolean): void {
     this.#backlog.remove(share, isDone);
-    this.#gate.free(OVERHEAD + size);
+    this.#admission.gate.free(OVERHEAD + size);
   }
 
   #stopIfEmpty(): void {

@@ -1,4 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
+import { Admission, gateOf } from "@devts/node/objects/internal";
 import { virtualWorld } from "../../node/tests/_world.ts";
 import { type Entry, Intake } from "./intake.ts";
 
@@ -9,7 +10,11 @@ function start(timeout: number, callTime: number) {
   type Sent = Entry & { resolve(): void; id: number };
   const intake = world.add("a").node.use(
     "queue",
-    (scope) => new Intake<Sent>(scope, timeout, "", () => new Error("refused")),
+    (scope) => {
+      const refusals = { errorOf: () => new Error("refused"), count() {} };
+      const admission = new Admission(gateOf(scope), clock, refusals);
+      return new Intake<Sent>(scope, admission, timeout, "");
+    },
   );
   const sent = new Set<number>();
   let [last, isSending] = [0, false];
@@ -27,7 +32,13 @@ function start(timeout: number, callTime: number) {
   }
   async function add(): Promise<string> {
     const [id, begun] = [last++, clock.now()];
-    const entry = { ...Promise.withResolvers<void>(), id, size: 1, share: 0.1 };
+    const entry = {
+      ...Promise.withResolvers<void>(),
+      id,
+      items: 1,
+      size: 1,
+      share: 0.1,
+    };
     try {
       intake.add(entry);
       if (!isSending) sendAll();

@@ -1,23 +1,24 @@
 /** Lets the calls for single jobs take turns, so that `Promise.all(ids.map(…))` waits here, and not at the owner. */
-import type { Scope } from "@devts/node";
 import { TimeoutError } from "@devts/node/objects";
-import { gateOf, PacedBacklog } from "@devts/node/objects/internal";
+import {
+  type Admission,
+  isContinuation,
+  PacedBacklog,
+} from "@devts/node/objects/internal";
 
 /** Bounds of the number of calls that are under way. */
 const WINDOWS = { min: 100, max: 100 };
 
 /** Limits the calls of this node that are under way. */
 export class CallGate {
-  readonly #scope: Scope;
+  readonly #name: string;
   readonly #backlog: PacedBacklog;
   readonly #timeout: number;
-  readonly #refuse: (why: string) => Error;
 
-  /** `timeout` is in ms, and `refuse` returns the error of a refused call. */
-  constructor(scope: Scope, timeout: number, refuse: (why: string) => Error) {
-    this.#refuse = refuse;
-    this.#scope = scope;
-    this.#backlog = new PacedBacklog(gateOf(scope), scope.clock, WINDOWS);
+  /** `name` is that of the queue, and `timeout` is in ms. */
+  constructor(name: string, admission: Admission, timeout: number) {
+    this.#name = name;
+    this.#backlog = new PacedBacklog(admission, WINDOWS);
     this.#timeout = timeout;
   }
 
@@ -28,19 +29,27 @@ export class CallGate {
    */
   async pass<T>(call: () => Promise<T>): Promise<T> {
     const why = this.#backlog.refusal(1, 0, this.#timeout);
-    if (why === null) return await this.continue(call);
-    throw this.#refuse(why);
+    if (why !== null) throw this.#backlog.admission.refuse(why);
+    return await this.#run(call, !this.#backlog.isOpen && !isContinuation());
   }
 
   /** Does the same for a call of work that has begun, which is never refused. */
   continue<T>(call: () => Promise<T>): Promise<T> {
-    const { clock, name } = this.#scope;
-    const deadline = clock.now() + this.#timeout;
+    return this.#run(call, false);
+  }
+
+  #run<T>(call: () => Promise<T>, mayBeShed: boolean): Promise<T> {
+    const { admission } = this.#backlog;
+    const begun = admission.clock.now();
     return this.#backlog.run(call, () => {
-      if (clock.now() < deadline) return;
-      throw new TimeoutError(
-        `Cannot call "${name}" in time: its owner has not answered the earlier calls of this node. This one has not run`,
-      );
+      const waited = admission.clock.now() - begun;
+      if (waited >= this.#timeout) {
+        throw new TimeoutError(
+          `Cannot call "${this.#name}" in time: its owner has not answered the earlier calls of this node. This one has not run`,
+        );
+      }
+      const why = mayBeShed && this.#backlog.shedding(waited, this.#timeout);
+      if (why) throw admission.refuse(why);
     });
   }
 }

@@ -39,7 +39,11 @@ export function countClass(context: CountContext): ObjectClass<Count> {
       super(context);
     }
   }
-  return builtIn(RateLimitCount, { isTransient: true });
+  return builtIn(RateLimitCount, {
+    isTransient: true,
+    // With an order, a failover would interrupt the calls that the reserve has served.
+    admitted: new Map([["take", "unordered"]]),
+  });
 }
 
 /**

@@ -1,5 +1,5 @@
 /** Bounds the memory of the work that a node has accepted and not finished. All features of the node share it. */
-import { perNode } from "../../behaviours/scope_internals.ts";
+import { internalsOf, perNode } from "../../behaviours/scope_internals.ts";
 import { readHeap, readOldShares } from "../../common/heap.ts";
 
 const MIB = 1_048_576;
@@ -23,26 +23,20 @@ export const NO_MEMORY =
 
 /** The count and the size of the accepted work of a node. */
 export class Gate {
-  /** Last time at which a backlog of the node was overloaded, in ms. */
-  overloadedAt = -Infinity;
   #count = 0;
   #bytes = 0;
   #untilReading = 0;
   #isTight = false;
   readonly #maxBytes: number;
 
-  /** `maxBytes` is a third of the heap by default. */
-  constructor(maxBytes: number = Math.min(MAX_BYTES, readHeap().limit / 3)) {
+  constructor(maxBytes: number) {
     this.#maxBytes = maxBytes;
-  }
-
-  get isCrowded(): boolean {
-    return this.#bytes > CROWDED * this.#maxBytes;
   }
 
   /** Returns true if an item with data of some bytes fits. A single one always does. */
   hasRoom(bytes: number, mustWait: boolean): boolean {
-    if (mustWait && this.isCrowded && this.#readsTight()) return false;
+    const isCrowded = this.#bytes > CROWDED * this.#maxBytes;
+    if (mustWait && isCrowded && this.#readsTight()) return false;
     const share = mustWait ? 1 - RESERVE : 1;
     return this.#count === 0 ||
       this.#count < share * MAX_COUNT &&
@@ -66,8 +60,13 @@ export class Gate {
   }
 }
 
+function newGate(scope: object): Gate {
+  const { limit } = readHeap(internalsOf(scope).node.heapReserve);
+  return new Gate(Math.min(MAX_BYTES, limit / 3));
+}
+
 /** Returns the gate of the work that the application of a node starts. */
-export const gateOf: (scope: object) => Gate = perNode(() => new Gate());
+export const gateOf: (scope: object) => Gate = perNode(newGate);
 
 /** Returns the gate of the calls of other nodes. If both shared one, two full nodes would wait for each other. */
-export const ownerGateOf: (scope: object) => Gate = perNode(() => new Gate());
+export const ownerGateOf: (scope: object) => Gate = perNode(newGate);

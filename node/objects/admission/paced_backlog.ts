@@ -1,8 +1,6 @@
 /** A backlog whose work takes turns, so that no more than its window is under way. */
-import type { Clock } from "@devts/routing";
 import { Fifo } from "../../common/fifo.ts";
-import { Backlog, type WindowBounds } from "./backlog.ts";
-import type { Gate } from "./gate.ts";
+import { Backlog } from "./backlog.ts";
 
 /** Time by which work must be late to count as stuck, and the interval of probes, in ms. */
 const STUCK = 500;
@@ -10,7 +8,6 @@ const PROBE = 100;
 
 /** The work for one destination. Each item has the amount 1, and takes a **slot** while it is under way. */
 export class PacedBacklog extends Backlog {
-  readonly #gate: Gate;
   readonly #turns = new Fifo<() => void>();
   readonly #urgentTurns = new Fifo<() => void>();
   #slots = 0;
@@ -18,11 +15,6 @@ export class PacedBacklog extends Backlog {
   /** The latest start of work that was answered, and the time of the last probe, in ms. */
   #answeredStart = -Infinity;
   #probedAt = -Infinity;
-
-  constructor(gate: Gate, clock: Pick<Clock, "now">, bounds: WindowBounds) {
-    super(gate, clock, bounds);
-    this.#gate = gate;
-  }
 
   /** `true` if new work may take a slot at once. */
   get isOpen(): boolean {
@@ -89,7 +81,7 @@ export class PacedBacklog extends Backlog {
   async run<T>(work: () => Promise<T>, check: () => void): Promise<T> {
     let isDone = false;
     this.add(1);
-    this.#gate.hold(0);
+    this.admission.gate.hold(0);
     try {
       if (this.isOpen) this.takeSlot();
       else {
@@ -102,7 +94,7 @@ export class PacedBacklog extends Backlog {
       isDone = true;
       return result;
     } finally {
-      this.#gate.free(0);
+      this.admission.gate.free(0);
       this.remove(1, isDone);
       this.freeSlot();
     }

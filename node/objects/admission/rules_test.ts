@@ -6,13 +6,15 @@ import { HANDLER, inSection } from "../../common/sections.ts";
 import { memoryStorage } from "../../storage/mod.ts";
 import type { Storage } from "../../storage/types.ts";
 import { virtualWorld } from "../../tests/_world.ts";
+import { builtIn } from "../built_in/traits.ts";
 import { KeyedObject, type Objects } from "../mod.ts";
 import { internalObjects } from "../objects.ts";
+import { Admission } from "./admission.ts";
 import { Backlog } from "./backlog.ts";
 import { Gate } from "./gate.ts";
 import { CALL_LIMITS } from "./limits.ts";
 
-const PARTS = { KeyedObject, internalObjects };
+const PARTS = { KeyedObject, internalObjects, builtIn };
 type Parts = typeof PARTS;
 
 /** Time of a commit, in ms. */
@@ -27,13 +29,16 @@ function rule(
   Deno.test(mutantTest(
     `the test finds a broken rule: ${name}`,
     { ...fault, folder: "node/objects/" },
-    ["keyed_object.ts", "objects.ts"],
+    ["keyed_object.ts", "objects.ts", "built_in/traits.ts"],
     (mutant) => assertRejects(() => check({ ...PARTS, ...mutant })),
   ));
 }
 
 /** Starts a node that can commit 100 calls a second: ten at a time. */
-async function start({ KeyedObject, internalObjects }: Parts) {
+async function start(
+  { KeyedObject, internalObjects, builtIn }: Parts,
+  pace?: "unordered",
+) {
   const world = virtualWorld();
   const { clock } = world;
   const sleep = (time: number): Promise<void> =>
@@ -65,7 +70,7 @@ async function start({ KeyedObject, internalObjects }: Parts) {
   const carts: Objects<Cart> = world.add("a").node.use(
     "carts",
     internalObjects(
-      Cart,
+      pace ? builtIn(Cart, { admitted: new Map([["add", pace]]) }) : Cart,
       { storage, registers: memoryRegisters() },
       {
         partitions: 1,
@@ -123,8 +128,8 @@ Deno.test("a burst waits, also for further calls of its callers", async () => {
 
 rule("an overload is refused at once, and leaves no backlog", {
   file: "backlog.ts",
-  code: "1 - this.#growth / LASTING",
-  fault: "1",
+  code: "this.admission.overloadedUntil = now + HOLD",
+  fault: "{}",
 }, async (parts) => {
   await using all = await start(parts);
   const calls = await all.offer(500, 25);
@@ -140,10 +145,24 @@ rule("an overload is refused at once, and leaves no backlog", {
   assertEquals(await all.count(burst), { done: 500 });
 });
 
+rule("an overload that returns after a lull is refused early", {
+  file: "backlog.ts",
+  code: " || isRecent",
+  fault: "",
+}, async (parts) => {
+  await using all = await start(parts);
+  const peak = await all.offer(500, 12);
+  await all.clock.pass(10_000);
+  const relapse = await all.offer(500, 5);
+  const ended = all.clock.now();
+  await all.count([...peak, ...relapse]);
+  assert(all.clock.now() - ended < 4_000, "the backlog has outlasted the peak");
+});
+
 rule("a script that grows for a while succeeds, if it fits into its timeout", {
   file: "backlog.ts",
-  code: "if (!this.#isOverloaded) return 1;",
-  fault: "",
+  code: "this.#isAtBound || isRecent",
+  fault: "true",
 }, async (parts) => {
   await using all = await start(parts);
   assertEquals(await all.count(await all.offer(400, 5)), { done: 2_000 });
@@ -179,7 +198,7 @@ Deno.test("an outage is no overload", async () => {
 });
 
 rule("a call whose caller has gone does not start", {
-  file: "calls.ts",
+  file: "call_pacer.ts",
   code: "backlog !== turn && !backlog.isOpen",
   fault: "false",
 }, async (parts) => {
@@ -204,47 +223,72 @@ rule("methods that await take no slots", {
   assert(all.clock.now() - begun < 3_000);
 });
 
+rule("a long import is not shed because it makes other calls late", {
+  file: "backlog.ts",
+  code: "this.#offered > this.#done",
+  fault: "true",
+}, async (parts) => {
+  await using all = await start(parts);
+  const imports = Array.from({ length: 6_000 }, () => all.add(100_000));
+  const others = await all.offer(20, 10);
+  assertEquals(await all.count(imports), { done: 6_000 });
+  assert((await all.count(others))["full"]);
+});
+
+rule("calls without an order wait for slots too", {
+  file: "calls.ts",
+  code: "new CallLine<OpenCall>()",
+  fault: "null",
+}, async (parts) => {
+  await using all = await start(parts, "unordered");
+  const calls = Array.from({ length: 500 }, () => all.add(1_000));
+  const { timeout = 0 } = await all.count(calls);
+  assert(timeout > 300 && all.state.ran.size < 150);
+});
+
+function admissionOf(now: () => number, gate = new Gate(Infinity)): Admission {
+  return new Admission(gate, { now }, { errorOf: Error, count: () => {} });
+}
+
+function offer(backlog: Backlog, calls: number): void {
+  for (let n = 0; n < calls; n++) {
+    if (backlog.refusal(1, 0, 30_000) === null) backlog.add(1);
+  }
+}
+
 Deno.test("an overload is noticed although the answers come in bursts", () => {
   let now = 0;
-  const backlog = new Backlog(
-    new Gate(),
-    { now: () => now },
-    CALL_LIMITS.window,
-  );
+  const backlog = new Backlog(admissionOf(() => now), CALL_LIMITS.window);
   // Each second brings 1,000 calls, and each third one 600 answers.
-  for (; now < 15_000; now += 300) {
-    for (let n = 0; n < 300; n++) {
-      if (backlog.refusal(1, 0, 30_000) === null) backlog.add(1);
-    }
+  for (; now < 20_000; now += 300) {
+    offer(backlog, 300);
     const answers = now % 3_000 === 0 ? Math.min(600, backlog.size) : 0;
     for (let n = 0; n < answers; n++) backlog.remove(1, true);
   }
-  assert(backlog.sheds(5_000, 30_000));
+  assert(backlog.shedding(5_000, 30_000));
 });
 
-Deno.test("a backlog that grows slowly joins the overload of another one", () => {
+Deno.test("the backlogs of a feature share its overload, until that is over", () => {
   let now = 0;
-  const gate = new Gate();
+  const admission = admissionOf(() => now);
   // Of both, 100 calls end in a step.
-  const all = [1_000, 200].map((calls) => {
-    const backlog = new Backlog(gate, { now: () => now }, CALL_LIMITS.window);
-    return { calls, backlog };
-  });
+  const all = [1_000, 200].map((calls) => (
+    { calls, backlog: new Backlog(admission, CALL_LIMITS.window) }
+  ));
   for (; now < 10_000; now += 300) {
     for (const { calls, backlog } of all) {
-      for (let n = 0; n < calls; n++) {
-        if (backlog.refusal(1, 0, 30_000) === null) backlog.add(1);
-      }
+      offer(backlog, calls);
       for (let n = 0; n < 100; n++) backlog.remove(1, true);
     }
   }
-  assert(all.every(({ backlog }) => backlog.sheds(5_000, 30_000)));
+  assert(all.every(({ backlog }) => backlog.shedding(5_000, 30_000)));
+  now += 5_000;
+  assert(!all.some(({ backlog }) => backlog.shedding(5_000, 30_000)));
 });
 
 Deno.test("the gate bounds bytes, and keeps room for work that need not wait", () => {
   const gate = new Gate(100_000);
-  const clock = { now: () => 0 };
-  const stalled = new Backlog(gate, clock, { min: 1, max: 1 });
+  const stalled = new Backlog(admissionOf(() => 0, gate), { min: 1, max: 1 });
   let count = 0;
   while (stalled.refusal(1, 9_500, 30_000) === null) {
     stalled.add(1);
@@ -252,7 +296,7 @@ Deno.test("the gate bounds bytes, and keeps room for work that need not wait", (
     count++;
   }
   assertEquals(count, 8);
-  const other = new Backlog(gate, clock, { min: 1, max: 1 });
+  const other = new Backlog(admissionOf(() => 0, gate), { min: 1, max: 1 });
   assertEquals(other.refusal(1, 9_500, 30_000), null);
   assert(other.refusal(1, 30_000, 30_000)?.includes("heap"));
 });

@@ -69,8 +69,8 @@ export interface Traits {
    * result stored if the object changes meanwhile.
    */
   readonly idempotent?: ReadonlySet<string>;
-  /** The methods that bring new work of the application. Their calls have an order, and pass the gate of their node. */
-  readonly admitted?: ReadonlySet<string>;
+  /** The methods that bring new work of the application. Their calls pass the gate of their node, with an order or without. */
+  readonly admitted?: ReadonlyMap<string, "ordered" | "unordered">;
   /**
    * Returns true if the caller of a synchronous method can do without its result. `null` is stored instead, so that is
    * what a retry gets. The method still runs only once.

@@ -9,12 +9,13 @@
  *
  * Each call names the one before it, so the owner notices a gap: see `../owner/calls/turns.ts`.
  */
+import { CALL_LIMITS } from "../admission/limits.ts";
 
 /**
  * Maximum number of calls that are out. It is above the number of methods that an object runs at a time. So these
  * cannot fill it, and a call that one of them awaits is refused, and does not wait for ever.
  */
-const WINDOW = 1_024;
+const WINDOW = CALL_LIMITS.window.max;
 
 /** A call in a line. */
 export interface LinedCall<Call> {

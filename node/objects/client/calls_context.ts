@@ -1,4 +1,5 @@
 /** What the calls of this node need from it. */
+import type { Traits } from "../built_in/traits.ts";
 import type { Tracer } from "../../common/tracer.ts";
 import type { Needed } from "../../behaviours/rollout.ts";
 import type { Scope } from "../../behaviours/scope.ts";
@@ -25,8 +26,8 @@ export interface CallsContext {
   readonly title: string;
   /** `true` for a class of devts. */
   readonly isOwnClass: boolean;
-  /** Of a built-in class: the only methods that have an order and pass the gate. Otherwise `null`. */
-  readonly admitted: ReadonlySet<string> | null;
+  /** Of a built-in class: the only methods that pass the gate. Otherwise `null`. */
+  readonly admitted: NonNullable<Traits["admitted"]> | null;
   readonly callLimits: CallLimits;
   readonly nameOf: NameOf;
   readonly maxArguments: number;

@@ -11,7 +11,7 @@ export interface OpenCall extends Settling<unknown>, LinedCall<OpenCall> {
   readonly key: string;
   /** All calls of the key. */
   readonly all: CallsOfKey<OpenCall>;
-  /** `null` if it has no order. It then passes no gate either. */
+  /** That of `all` if it has an order, and else one of its own; `null` if it passes no gate. */
   readonly line: CallLine<OpenCall> | null;
   /** The backlog that counts it, and the one in which it has a slot. */
   backlog: PacedBacklog | null;
