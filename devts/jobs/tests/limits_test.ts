@@ -142,8 +142,7 @@ Deno.test("a queue that must fit into a small heap refuses jobs, and first delet
   const ids = await clock.settle(queue.addMany(manyOf(10, {})));
   const worker = queue.work(() => "");
   await clock.settle(Promise.all(ids.map((id) => queue.result(id))));
-  worker.stop();
-  await clock.pass(1_000);
+  await clock.settle(Promise.resolve(worker[Symbol.asyncDispose]()));
   await clock.settle(queue.addMany(manyOf(10, {})));
   const { waiting, done } = await clock.settle(queue.counts());
   assert(waiting === 10 && done <= 4, `${waiting} wait, and ${done} are done`);
