@@ -45,8 +45,10 @@ export class HeapGuard {
   #eviction: { readonly at: number; readonly goal: number } | null = null;
   #hasJustEvicted = false;
   #hasHelped = false;
-  /** The highest share since it was last below `CROWDED`. */
-  #highest = CROWDED;
+  /** The share at the last load, at the first one after a collection, and the highest one since that has changed. */
+  #loaded = 0;
+  #floor = 0;
+  #highest = 0;
 
   /** `evict` evicts some objects, and returns false if none is idle. The guard ends when it is collected itself. */
   constructor(evict: () => boolean) {
@@ -54,14 +56,16 @@ export class HeapGuard {
     this.#awaitCollection();
   }
 
-  /** Returns true if the heap is crowded, and fuller than it has been since it became so. */
-  isFilling(): boolean {
-    const { used, limit } = readHeap();
-    // The first reading costs less, but includes the young generation.
-    const [share] = used > CROWDED * limit ? readOldShares() : [0];
-    const isHigher = share > this.#highest;
-    if (isHigher || share < CROWDED) this.#highest = Math.max(CROWDED, share);
-    return isHigher;
+  /** Returns true if the heap is crowded, and may be growing. `share` is that of the old generation, with its garbage. */
+  isFilling(share: number = readCrowdedShare()): boolean {
+    // Garbage has raised the highest share, so it counts only while collections keep leaving the same.
+    const hasChanged = share < this.#loaded &&
+      (share === 0 || Math.abs(share - this.#floor) > STEP);
+    if (hasChanged) this.#highest = this.#floor = share;
+    this.#loaded = share;
+    if (share === 0 || share < this.#highest) return false;
+    this.#highest = share;
+    return true;
   }
 
   /** Notes the share of the heap that has survived a full collection, and that of its pages. */
@@ -99,4 +103,11 @@ export class HeapGuard {
     // V8 finalizes only in full collections.
     this.#collections.register({}, null);
   }
+}
+
+/** Returns the share of the old generation, or 0 if the heap is not crowded. */
+function readCrowdedShare(): number {
+  const { used, limit } = readHeap();
+  // The young generation counts, as a tenth of a small heap can leave it at once.
+  return used > CROWDED * limit ? readOldShares()[0] : 0;
 }

@@ -44,3 +44,13 @@ for (const [name, [shares, evictions, pages]] of Object.entries(COURSES)) {
     assertEquals(seen, evictions);
   });
 }
+
+Deno.test("garbage hides no later growth from loads, and a heap that stays the same evicts only at first", () => {
+  const guard = new HeapGuard(() => true);
+  const load = (...shares: number[]): string =>
+    shares.map((share) => guard.isFilling(share) ? "x" : "-").join("");
+  assertEquals(load(0, 0.65, 0.78), "-xx");
+  assertEquals(load(0.63, 0.66, 0.75), "xxx");
+  assertEquals(load(0.63, 0.66, 0.74), "---");
+  assertEquals(load(0.7, 0.72), "xx");
+});
