@@ -1,5 +1,5 @@
 /** Voters and leaders in processes that are killed, stopped and disconnected. */
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertRejects } from "@std/assert";
 import { Networks } from "../harness/networks.ts";
 import { NodeProcess } from "../harness/process.ts";
 import { rounds } from "../harness/seeds.ts";
@@ -239,11 +239,16 @@ Deno.test("three voters agree on jobs and locks", async () => {
     return ran.reduce((sum: number, one) => sum + Number(one), 0);
   };
   assertEquals([await runJobs(), await runJobs()], [20, 0]);
-  // There are more names than room.
+  // There are more names than room, yet no finished work is forgotten, and locks have room.
   const current = voters.node("n2");
   await current.order("fill", 13);
   const long = "x".repeat(900);
-  assertEquals(await current.order("onceMany", long, 0, 40), 40);
+  await assertRejects(
+    () => current.order("onceMany", long, 0, 40),
+    Error,
+    "there is no room",
+  );
+  assertEquals(await runJobs(), 0);
   for (const [i, node] of nodes.entries()) {
     assertEquals(await node.order("tryLock", `lock ${i}`), true);
   }
