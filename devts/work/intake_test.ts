@@ -1,4 +1,4 @@
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertRejects } from "@std/assert";
 import { Admission, gateOf } from "@devts/node/objects/internal";
 import { virtualWorld } from "../../node/tests/_world.ts";
 import { type Entry, Intake } from "./intake.ts";
@@ -54,6 +54,7 @@ function start(timeout: number, callTime: number) {
   }
   return {
     clock,
+    intake,
     add,
     [Symbol.asyncDispose]: () => world[Symbol.asyncDispose](),
   };
@@ -71,9 +72,15 @@ Deno.test("a lasting overload is refused, and leaves no backlog", async () => {
   await using all = start(30_000, 100);
   const ends: Promise<string>[] = [];
   for (let step = 0; step < 200; step++) {
-    ends.push(...Array.from({ length: 50 }, all.add));
     await all.clock.pass(100);
+    ends.push(...Array.from({ length: 50 }, all.add));
+    if (step < 10) assertEquals(all.intake.refuseEarly(), null);
   }
+  await assertRejects(
+    async () => await all.intake.refuseEarly(),
+    Error,
+    "refused",
+  );
   const ended = all.clock.now();
   const counts = Object.groupBy(
     await all.clock.settle(Promise.all(ends)),
