@@ -1,6 +1,13 @@
 /** Watchers that are cut off, crash, or come while an event waits for the disk, in virtual time. */
-import { assertEquals, assertLess, fail } from "@std/assert";
+import {
+  assertEquals,
+  AssertionError,
+  assertLess,
+  assertRejects,
+  fail,
+} from "@std/assert";
 import { type VirtualMachine, VirtualNetwork } from "@devts/routing/testing";
+import { mutantTest } from "../../../tests/harness/_mutant.ts";
 import { memoryRegisters } from "../../coordination/mod.ts";
 import { Node } from "../../node.ts";
 import { memoryStorage, type Storage } from "../../storage/mod.ts";
@@ -10,21 +17,26 @@ import { KeyedObject, type Objects, objects } from "../mod.ts";
 /** Ends the pause of `wave` in each room. */
 const waves = new Map<string, PromiseWithResolvers<void>>();
 
-class Room extends KeyedObject<string> {
-  #waved = "";
-  async wave(): Promise<void> {
-    await waves.get(this.key)?.promise;
-    this.#waved = "waved";
-    this.emit("wave");
-  }
-  say(line: string): void {
-    this.store.append("", line);
-    this.emit(line);
-  }
-  override onWatch(): string {
-    return `state ${this.store.list<string>().join("")}${this.#waved}`;
-  }
+const PARTS = { KeyedObject, objects };
+
+function roomOf(Base: typeof KeyedObject) {
+  return class Room extends Base<string> {
+    #waved = "";
+    async wave(): Promise<void> {
+      await waves.get(this.key)?.promise;
+      this.#waved = "waved";
+      this.emit("wave");
+    }
+    say(line: string): void {
+      this.store.append("", line);
+      this.emit(line);
+    }
+    override onWatch(): string {
+      return `state ${this.store.list<string>().join("")}${this.#waved}`;
+    }
+  };
 }
+type Room = InstanceType<ReturnType<typeof roomOf>>;
 
 /** A node that owns all rooms, or shares them with others, and one that visits them. */
 class Cluster {
@@ -34,7 +46,10 @@ class Cluster {
   readonly #nodes = new Map<string, Node>();
   readonly #rooms = new Map<string, Objects<Room>>();
 
-  static async start(...others: readonly string[]): Promise<Cluster> {
+  static async start(
+    others: readonly string[] = [],
+    { KeyedObject, objects } = PARTS,
+  ): Promise<Cluster> {
     const cluster = new Cluster();
     const { network } = cluster;
     const hosts = ["owner", ...others];
@@ -50,7 +65,10 @@ class Cluster {
         : {};
       const options = { registers, copies: hosts.length, ...storage };
       cluster.#nodes.set(id, node);
-      cluster.#rooms.set(id, node.use("rooms", objects(Room, options)));
+      cluster.#rooms.set(
+        id,
+        node.use("rooms", objects(roomOf(KeyedObject), options)),
+      );
     };
     for (const id of ids) network.machine(id, { start });
     await network.clock.passUntil(() => cluster.#rooms.size === ids.length);
@@ -133,6 +151,40 @@ for (const how of ["silence", "links", "pause"] as const) {
   });
 }
 
+async function losesLastEvent(parts: typeof PARTS): Promise<void> {
+  const cluster = await Cluster.start([], parts);
+  const { network } = cluster;
+  const { clock } = network;
+  const { seen } = cluster.visit("visitor");
+  await clock.passUntil(() => seen.length === 1);
+  await clock.pass(5_000);
+  await clock.settle(cluster.say("1"));
+  await clock.pass(1);
+  network.cut("owner", "visitor", "links");
+  network.heal("owner", "visitor");
+  await clock.pass(10_000);
+  assertEquals(seen, ["state ", "state 1"]);
+}
+
+Deno.test("a watcher finds out that it lacks the last event", () =>
+  losesLastEvent(PARTS));
+
+Deno.test(mutantTest(
+  "the test finds an owner that does not repeat its count",
+  {
+    folder: "node/objects/",
+    file: "event_counts.ts",
+    code: "CHECK = 2_000",
+    fault: "CHECK = 2_000_000",
+  },
+  ["keyed_object.ts", "objects.ts"],
+  (mutant) =>
+    assertRejects(
+      () => losesLastEvent({ ...PARTS, ...mutant }),
+      AssertionError,
+    ),
+));
+
 Deno.test("a watcher that was cut off begins again, also if another one on its node comes first", async () => {
   const cluster = await Cluster.start();
   const { network } = cluster;
@@ -189,7 +241,7 @@ for (const id of ["owner", "visitor"]) {
 }
 
 Deno.test("a watcher begins again if its key gets another owner while the state is on its way", async () => {
-  const cluster = await Cluster.start("successor", "other");
+  const cluster = await Cluster.start(["successor", "other"]);
   const { clock } = cluster.network;
   const visitor = cluster.rooms("visitor");
   const visits = new Map<string, readonly string[]>();
@@ -218,7 +270,7 @@ Deno.test("a watcher begins again if its key gets another owner while the state 
 });
 
 Deno.test("a watcher begins again if an event is lost while the state is on its way", async () => {
-  const cluster = await Cluster.start("slow", "slower");
+  const cluster = await Cluster.start(["slow", "slower"]);
   const { network } = cluster;
   const { clock } = network;
   const owner = cluster.rooms("owner");
@@ -295,7 +347,7 @@ Deno.test("an owner forgets the watchers on a node that has crashed", async () =
 
 for (const what of ["a watcher", "a list of keys"] as const) {
   Deno.test(`${what} does not wait until an owner that hangs counts as failed`, async () => {
-    const cluster = await Cluster.start("second", "third");
+    const cluster = await Cluster.start(["second", "third"]);
     const { clock } = cluster.network;
     await clock.pass(10_000);
     await clock.settle(cluster.say("1"));

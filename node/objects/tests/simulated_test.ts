@@ -54,12 +54,6 @@ const FAULTS: Readonly<Record<string, Mutation & { seed: number }>> = {
     code: "this.#results.find(id)",
     fault: "undefined",
   },
-  "a watcher that does not find out that it lacks the last event": {
-    seed: 2,
-    file: "event_counts.ts",
-    code: "CHECK = 2_000",
-    fault: "CHECK = 2_000_000",
-  },
   "an event that repeats the number of the one before": {
     seed: 2,
     file: "watches.ts",
