@@ -11,6 +11,8 @@ import { JOB_WEIGHT, type Sizes } from "./sizes.ts";
 const IN_MEMORY = 100_000;
 /** The default for any other. */
 const IN_STORAGE = 20_000_000;
+/** Part of `maxWeight` that is left for finished jobs, whose ids and results callers still need. */
+const FOR_FINISHED = 0.2;
 
 /** Returns the maximum number of jobs in one state of a queue that must fit into memory. */
 export function maxInMemory({ maxJobs }: QueueRules): number {
@@ -40,6 +42,7 @@ export class Limits {
   readonly #inMemory: number;
   readonly #inStorage: number;
   readonly #maxWeight: number;
+  readonly #maxOpenWeight: number;
   readonly #warned = new Set<string>();
 
   constructor(cold: Storage | null, context: LimitsContext) {
@@ -48,12 +51,13 @@ export class Limits {
     this.#inMemory = maxInMemory(context.rules);
     this.#inStorage = context.rules.maxJobs ?? IN_STORAGE;
     this.#maxWeight = context.sizes.maxWeight ?? Infinity;
+    this.#maxOpenWeight = (1 - FOR_FINISHED) * this.#maxWeight;
   }
 
   /** Returns true if the queue may have this number of open and failed jobs, with this size in memory, in bytes. */
   allowOpen(count: number, size: number): boolean {
     return count <= this.#inMemory && size <= this.#context.rules.maxBytes &&
-        JOB_WEIGHT * count + size <= this.#maxWeight ||
+        JOB_WEIGHT * count + size <= this.#maxOpenWeight ||
       count <= this.#inStorage && this.#keepsColdRows;
   }
 
@@ -65,8 +69,10 @@ export class Limits {
     weight: number,
   ): boolean {
     const { maxBytes } = this.#context.rules;
+    const fitsHeap = weight <= this.#maxWeight ||
+      JOB_WEIGHT * count + size <= FOR_FINISHED * this.#maxWeight;
     return count <= this.#inMemory && weightOf(status, size) <= maxBytes &&
-        weight <= this.#maxWeight ||
+        fitsHeap ||
       count <= this.#inStorage && this.#keepsColdRows;
   }
 
@@ -111,7 +117,7 @@ export class Limits {
   whyFull(open: number, failed: number): string {
     const why = this.#cold?.whyNotLong;
     const isHeapFull = why !== null && open + failed < this.#inMemory &&
-      this.#maxWeight <
+      this.#maxOpenWeight <
         JOB_WEIGHT * (open + failed) + this.#context.rules.maxBytes;
     const [limit, remedy] = why === null
       ? [`below maxJobs, which is ${this.#inStorage}`, "or raise maxJobs"]

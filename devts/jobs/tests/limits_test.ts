@@ -136,7 +136,7 @@ Deno.test("a node says once which of its options differ from those of the owner"
 });
 
 Deno.test("a queue that must fit into a small heap refuses jobs, and first deletes done ones", async () => {
-  const sizes = { ...SIZES, maxWeight: 14 * JOB_WEIGHT };
+  const sizes = { ...SIZES, maxWeight: 17 * JOB_WEIGHT };
   const cluster = await Cluster.start("ABC", {}, { jobsWith, sizes });
   const [{ clock }, queue] = [cluster, cluster.queue("A")];
   const ids = await clock.settle(queue.addMany(manyOf(10, {})));
@@ -145,7 +145,10 @@ Deno.test("a queue that must fit into a small heap refuses jobs, and first delet
   await clock.settle(Promise.resolve(worker[Symbol.asyncDispose]()));
   await clock.settle(queue.addMany(manyOf(10, {})));
   const { waiting, done } = await clock.settle(queue.counts());
-  assert(waiting === 10 && done <= 4, `${waiting} wait, and ${done} are done`);
+  assert(
+    waiting === 10 && done >= 2 && done <= 6,
+    `${waiting} wait, and ${done} are done`,
+  );
   await assertRejects(
     () => clock.settle(queue.addMany(manyOf(5, {}))),
     JobError,
