@@ -3,6 +3,7 @@ import type { Scope } from "@devts/node";
 import { skippedTime } from "@devts/node/internal";
 import { memoryRegisters } from "@devts/node/coordination";
 import {
+  ObjectError,
   type Objects,
   objects,
   type ObjectsOptions,
@@ -101,7 +102,7 @@ export class StoredCounts implements Counts {
     );
   }
 
-  /** Does the same. During an outage, falls back to this server's own count if there is an `aloneLimit`. */
+  /** Does the same. During an outage or an overload, falls back to this server's own count if there is an `aloneLimit`. */
   async #callAny<R>(
     key: string,
     make: (one: Remote<Count>, aloneLimit?: number) => Promise<R>,
@@ -110,7 +111,9 @@ export class StoredCounts implements Counts {
       return await this.#call(key, make);
     } catch (error) {
       const { aloneLimit } = this.#options;
-      if (!(error instanceof TimeoutError) || !aloneLimit) throw error;
+      const isOut = error instanceof TimeoutError ||
+        error instanceof ObjectError && error.reason === "full";
+      if (!isOut || !aloneLimit) throw error;
       return await make(this.#aloneCounts(aloneLimit).get(key), aloneLimit);
     }
   }
