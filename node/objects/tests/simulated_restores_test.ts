@@ -235,7 +235,9 @@ Deno.test("a restore keeps an object whose first write was under way during a co
   const servers = new Servers();
   class LongBook extends Book {
     override write(line: number): number {
-      for (let n = 0; n < line; n++) this.store.append("", "x".repeat(40_000));
+      // Each row is a piece of its own, which takes a round trip.
+      const row = "x".repeat(270_000);
+      for (let n = 0; n < line; n++) this.store.append("", row);
       return super.write(line);
     }
   }
